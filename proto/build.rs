@@ -1,8 +1,8 @@
-//! Compiles the `.proto` files with protox, so that no protoc is needed.
+//! Compiles all `.proto` files below `vigilmon/` with protox, so that protoc is not needed.
 //!
-//! Every file below `vigilmon/` is taken. The public ones also go, without comments, into the
-//! descriptor set that reflection serves; what only the store writes stays out of it. Their comments
-//! go into a separate file, from which the `json` module takes its descriptions.
+//! The descriptor set for reflection contains the public files without comments, and excludes the
+//! storage messages. The comments go into a separate file, from which the `json` module takes its
+//! descriptions.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     tonic_prost_build::configure()
         .bytes(".")
-        // Most results have none of these: they must not make every result large.
+        // These fields are usually absent, so boxing keeps the messages small.
         .boxed(".vigilmon.v1.Result.observation")
         .boxed(".vigilmon.v1.Result.trace")
         .boxed(".vigilmon.store.v1.MaintenanceRecord.kind.window")
@@ -98,9 +98,9 @@ fn comment_lines(file: &FileDescriptorProto) -> String {
     lines.collect()
 }
 
-/// All `.proto` files below a folder.
-fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+/// Collects all `.proto` files below a directory.
+fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         if path.is_dir() {
             collect(&path, files)?;

@@ -1,12 +1,11 @@
-//! Which addresses may be reached: the guard against being used to look into private networks.
+//! The address policy, which protects private networks against SSRF.
 //!
-//! Enforced on the *resolved* address at connect, for each redirect and retry, literals included;
-//! names say nothing. What is not reachable by everybody is denied unless the operator allowed
-//! it. Link-local and metadata addresses are allowed only one by one: a wide range does not open
-//! them. Forms that carry an IPv4 address inside (mapped, NAT64, 6to4) are judged by that one.
+//! It is enforced on the *resolved* address when connecting, including redirects, retries and IP
+//! literals. Non-public addresses are denied unless the operator allows them. Link-local and
+//! metadata addresses must be allowed individually, not by a range. IPv6 addresses that embed an
+//! IPv4 address (mapped, NAT64, 6to4) are classified by that address.
 //!
-//! The policy of the agent is the law; others combine with it by [`AddressPolicy::and`], which
-//! can only tighten.
+//! The agent's policy always applies. [`AddressPolicy::and`] can only restrict it further.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -20,31 +19,28 @@ pub const PUBLIC_ONLY_REMEDY: &str = "an untrusted project can reach only public
 /// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`).
 const LOCAL_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "home.arpa", "internal"];
 
-/// Which addresses may be reached.
+/// The addresses to which connections are allowed.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressPolicy {
     allow: Vec<IpNet>,
-    /// What must hold as well.
+    /// Further allow lists, each of which must also allow an address.
     also: Vec<Vec<IpNet>>,
     public_only: bool,
 }
 
-/// Why an address is not simply public.
+/// The class of a non-public address.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AddressClass {
-    /// This machine.
     Loopback,
     /// A private or shared network.
     Private,
-    /// Only on the same link.
     LinkLocal,
-    /// Where clouds hand out credentials.
+    /// A cloud metadata service, which exposes credentials.
     Metadata,
-    /// A group of receivers.
     Multicast,
-    /// No address: `0.0.0.0`, `::`.
+    /// `0.0.0.0` or `::`.
     Unspecified,
-    /// Kept for documentation, protocols or the future.
+    /// Reserved for documentation, protocols or future use.
     Reserved,
 }
 
@@ -54,7 +50,6 @@ pub enum AddressClass {
 pub struct Denied {
     /// The address, or the IPv4 address inside it.
     pub ip: IpAddr,
-    /// Of what class it is.
     pub class: AddressClass,
 }
 
@@ -115,7 +110,7 @@ pub fn is_local_name(host: &str) -> bool {
 }
 
 impl AddressClass {
-    /// The class as a sentence names it.
+    /// The class as a noun phrase for messages.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -129,7 +124,7 @@ impl AddressClass {
         }
     }
 
-    /// The class of an address; `None` for one that everybody may reach.
+    /// Classifies an address. Returns `None` if it is public.
     #[must_use]
     pub fn of(ip: IpAddr) -> Option<Self> {
         if METADATA.contains(&ip) {
@@ -185,8 +180,8 @@ impl AddressPolicy {
         }
     }
 
-    /// Public addresses, loopback and private networks: what `up` does while it is reachable
-    /// only from its own machine.
+    /// Allows public, loopback and private addresses. `up` uses this policy while it listens only
+    /// on loopback.
     #[must_use]
     pub fn local() -> Self {
         let v4 = |a, b, prefix| (IpAddr::from(Ipv4Addr::new(a, b, 0, 0)), prefix);
@@ -204,7 +199,7 @@ impl AddressPolicy {
         Self::new(ranges.into_iter().map(net).collect())
     }
 
-    /// The same with further ranges allowed.
+    /// Adds ranges to the allow list.
     #[must_use]
     pub fn with(mut self, allow: impl IntoIterator<Item = IpNet>) -> Self {
         for net in allow {
@@ -215,7 +210,7 @@ impl AddressPolicy {
         self
     }
 
-    /// What both allow.
+    /// The intersection of two policies.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.also.push(other.allow);
@@ -224,16 +219,16 @@ impl AddressPolicy {
         self
     }
 
-    /// The ranges that are allowed beside public addresses, to be printed at the start.
+    /// The ranges allowed in addition to public addresses, for the startup log.
     #[must_use]
     pub fn allowed(&self) -> &[IpNet] {
         &self.allow
     }
 
-    /// Whether an address may be reached.
+    /// Checks an address against the policy.
     ///
     /// # Errors
-    /// It is of a class that is denied, and not allowed here.
+    /// The address is neither public nor allowed.
     pub fn check(&self, ip: IpAddr) -> Result<(), Denied> {
         let ip = inner(ip);
         let Some(class) = AddressClass::of(ip) else {
@@ -248,7 +243,7 @@ impl AddressPolicy {
     }
 }
 
-/// Whether an allowed range opens an address of this class.
+/// Whether the allow list entry `net` permits `ip`.
 fn opens(net: IpNet, ip: IpAddr, class: AddressClass) -> bool {
     if !net.contains(&ip) {
         return false;
@@ -270,8 +265,8 @@ const PRIVATE: [IpNet; 4] = [
     IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfc00, 0, 0, 0, 0, 0, 0, 0)), 7),
 ];
 
-/// Addresses at which clouds hand out credentials. `169.254.169.254` is link-local as well; the
-/// others lie in private or even public ranges.
+/// Cloud metadata services. `169.254.169.254` is also link-local, but others are in private or even
+/// public ranges.
 const METADATA: [IpAddr; 8] = [
     IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
     IpAddr::V4(Ipv4Addr::new(169, 254, 170, 2)),
@@ -283,7 +278,7 @@ const METADATA: [IpAddr; 8] = [
     IpAddr::V6(Ipv6Addr::new(0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254)),
 ];
 
-/// The IPv4 address inside an IPv6 form of it, else the address itself.
+/// The IPv4 address embedded in an IPv6 address, or else `ip` itself.
 fn inner(ip: IpAddr) -> IpAddr {
     let IpAddr::V6(v6) = ip else { return ip };
     let [a, b, c, d, e, f, g, h] = v6.segments();
@@ -333,14 +328,14 @@ fn class_v6(ip: Ipv6Addr) -> Option<AddressClass> {
         (0xfe80..=0xfebf, _, _) => Some(AddressClass::LinkLocal),
         // unique local; site local, long deprecated
         (0xfc00..=0xfdff | 0xfec0..=0xfeff, _, _) => Some(AddressClass::Private),
-        // an operator's own NAT64 prefix leads where the operator wants
+        // local-use NAT64, which can translate to any network
         (0x64, 0xff9b, 1) => Some(AddressClass::Private),
         (0xff00..=0xffff, _, _) => Some(AddressClass::Multicast),
         // protocol assignments with Teredo, documentation, segment routing
         (0x2001, 0..=0x1ff | 0xdb8, _) | (0x3fff, 0..=0xfff, _) | (0x5f00, _, _) => {
             Some(AddressClass::Reserved)
         }
-        // everything public lies in 2000::/3
+        // all public addresses are in 2000::/3
         (0x2000..=0x3fff, _, _) => None,
         _ => Some(AddressClass::Reserved),
     }

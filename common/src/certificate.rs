@@ -1,9 +1,7 @@
-//! Certificates of servers: from when to when one is valid, and how long before its end people are
-//! warned.
+//! Certificate validity periods and expiry warning thresholds.
 //!
-//! A certificate is renewed some time before it ends: of 90 days with 30 left, of six with two. So the
-//! thresholds that hold where a user says nothing are never more than a quarter of its lifetime:
-//! who renews in time hears nothing.
+//! Certificates are typically renewed with a third of their lifetime left. The default thresholds
+//! are therefore capped at a quarter of the lifetime, so that a timely renewal causes no warning.
 //!
 //! The expiry of a domain registration uses the same types and thresholds.
 
@@ -19,23 +17,22 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// From this many days on, the remaining validity is shown in years.
 const YEARS_FROM_DAYS: u64 = 1000;
 const DAYS_IN_400_YEARS: u64 = 146_097;
-/// The thresholds where the user says nothing, the longest first.
+/// The default thresholds, longest first.
 const WARN_DEFAULT: [Duration; 3] = [
     Duration::from_secs(30 * 24 * 3_600),
     Duration::from_secs(14 * 24 * 3_600),
     Duration::from_secs(7 * 24 * 3_600),
 ];
-/// Most thresholds.
+/// The maximum number of thresholds.
 const WARN_MAX: usize = 10;
 /// The shortest threshold.
 const WARN_MIN: Duration = Duration::from_secs(60);
 
-/// From when to when a certificate is valid.
+/// A certificate's validity period.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Validity {
-    /// Its end. First, so that of several the one that ends first is the least.
+    /// Declared first, so that the derived order sorts by expiry.
     pub not_after: Time,
-    /// Its beginning.
     pub not_before: Time,
 }
 
@@ -43,7 +40,6 @@ pub struct Validity {
 /// that a domain check found.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Expiry {
-    /// Its validity period.
     pub validity: Validity,
     subject: Subject,
     name: Option<Arc<str>>,
@@ -139,7 +135,7 @@ pub fn describe(not_after: Time, name: &str, now: Time) -> String {
     }
 }
 
-/// The whole days until a certificate ends.
+/// The number of whole days until a certificate expires.
 #[must_use]
 pub fn days_left(not_after: Time, now: Time) -> u64 {
     not_after.since(now).as_secs() / DAY.as_secs()
@@ -176,35 +172,37 @@ pub fn valid_until(not_after: Time, now: Time) -> String {
     }
 }
 
-/// How long before the end of a certificate people are warned.
+/// The thresholds for expiry warnings, as durations before the expiry.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ExpiryWarnings(Option<Vec<Duration>>);
 
 impl ExpiryWarnings {
-    /// Takes what a user gives: nothing for the default, `0s` alone for no warning.
-    pub fn check(field: &str, given: Option<&[Duration]>, problems: &mut Problems) -> Self {
-        let Some(given) = given.filter(|given| !given.is_empty()) else {
+    /// Validates configured thresholds. An empty list selects the defaults, and `0s` alone disables
+    /// warnings.
+    pub fn check(field: &str, configured: Option<&[Duration]>, problems: &mut Problems) -> Self {
+        let Some(configured) = configured.filter(|configured| !configured.is_empty()) else {
             return Self::default();
         };
-        if given == [Duration::ZERO] {
+        if configured == [Duration::ZERO] {
             return Self(Some(Vec::new()));
         }
-        for span in given.iter().filter(|span| **span < WARN_MIN) {
-            let message = format!("the threshold {} is too short", duration::format(*span));
+        for threshold in configured.iter().filter(|threshold| **threshold < WARN_MIN) {
+            let message = format!("the threshold {} is too short", duration::format(*threshold));
             let remedy = "use days, such as 30d,7d, or `0s` alone to disable expiry warnings";
             problems.add(field, message, remedy);
         }
-        if given.len() > WARN_MAX {
-            let message = format!("too many thresholds ({})", given.len());
+        if configured.len() > WARN_MAX {
+            let message = format!("too many thresholds ({})", configured.len());
             problems.add(field, message, format!("specify at most {WARN_MAX}"));
         }
-        let mut thresholds = given.to_vec();
+        let mut thresholds = configured.to_vec();
         thresholds.sort_unstable_by(|a, b| b.cmp(a));
         thresholds.dedup();
         Self(Some(thresholds))
     }
 
-    /// What a user gave, the longest first: nothing for the default, zero alone for no warning.
+    /// The configured thresholds, longest first. Empty for the defaults, and a single zero if
+    /// disabled.
     #[must_use]
     pub fn given(&self) -> Vec<Duration> {
         match self.0.as_deref() {
@@ -214,8 +212,8 @@ impl ExpiryWarnings {
         }
     }
 
-    /// The shortest threshold that is reached; `None` while the end is further away than any. Once it has
-    /// come: zero where the user set thresholds, else `None`, since the checks fail then.
+    /// The shortest threshold that has been reached, if any. After expiry, this is zero with
+    /// configured thresholds and `None` with the defaults, because the checks then fail.
     #[must_use]
     pub fn reached(&self, certificate: Validity, now: Time) -> Option<Duration> {
         let left = certificate.not_after.since(now);
@@ -233,15 +231,15 @@ impl ExpiryWarnings {
 
     fn thresholds(&self, certificate: Validity) -> impl Iterator<Item = Duration> + '_ {
         let quarter = certificate.not_after.since(certificate.not_before) / 4;
-        let (given, most) = match &self.0 {
-            Some(given) => (given.as_slice(), Duration::MAX),
+        let (configured, cap) = match &self.0 {
+            Some(configured) => (configured.as_slice(), Duration::MAX),
             None => (&WARN_DEFAULT[..], quarter),
         };
-        // An insecure check stays up past the end, and has warnings only where the user set them.
-        let end = (self.0.is_some() && !given.is_empty()).then_some(Duration::ZERO);
-        given
+        // An insecure check stays up after expiry, and warns only if thresholds are configured.
+        let end = (self.0.is_some() && !configured.is_empty()).then_some(Duration::ZERO);
+        configured
             .iter()
-            .map(move |threshold| (*threshold).min(most))
+            .map(move |threshold| (*threshold).min(cap))
             .chain(end)
     }
 }
@@ -287,8 +285,8 @@ mod tests {
 
     fn given(days: &[u32]) -> ExpiryWarnings {
         let mut problems = Problems::none();
-        let given: Vec<Duration> = days.iter().map(|days| DAY * *days).collect();
-        let warnings = ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        let configured: Vec<Duration> = days.iter().map(|days| DAY * *days).collect();
+        let warnings = ExpiryWarnings::check("cert_warn", Some(&configured), &mut problems);
         assert_eq!(problems.or(()), Ok(()));
         warnings
     }
@@ -361,8 +359,8 @@ mod tests {
     #[test]
     fn a_notice_that_nobody_can_act_on_is_refused() {
         let mut problems = Problems::none();
-        let given = [Duration::from_secs(30), Duration::ZERO];
-        ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        let configured = [Duration::from_secs(30), Duration::ZERO];
+        ExpiryWarnings::check("cert_warn", Some(&configured), &mut problems);
         assert_eq!(problems.as_slice().len(), 2);
     }
 }

@@ -1,7 +1,8 @@
-//! Several coordinators on one database: who may try to lead, for how long, and what is odd about them.
+//! Leader election and diagnostics for coordinators that share a database.
 //!
-//! Only the database's clock says that a lease is over. Its holder stops earlier, by its own clocks, so
-//! that two never send messages at once. Stored data does not rely on any clock: the store fences writes.
+//! A lease expires by the database's clock. Its holder steps down earlier, by its own clocks, so
+//! that two coordinators never send notifications concurrently. Stored data does not rely on any
+//! clock, because the store fences writes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,87 +11,88 @@ use crate::time::Time;
 
 /// How long a lease lasts, by the database's clock.
 pub const LEASE: Duration = Duration::from_secs(8);
-/// How often its holder renews it.
+/// The lease renewal interval.
 pub const RENEW_EVERY: Duration = Duration::from_secs(2);
-/// How long its holder relies on it.
+/// How long the leader relies on a lease without renewing it.
 pub const HOLD: Duration = Duration::from_secs(6);
-/// A coordinator that has not written to the database for so long is gone.
+/// A coordinator that has not written to the database for this long is considered offline.
 pub const GONE_AFTER: Duration = Duration::from_secs(10);
-/// How far a coordinator's clock may be from the database's.
+/// The tolerated skew between a coordinator's clock and the database's.
 pub const CLOCK_TOLERATED: Duration = Duration::from_secs(1);
 
-/// A reading of both clocks. The monotonic one stands still in a suspended machine, the other can be set back.
+/// A reading of both clocks. The monotonic clock stops during suspend, and the wall clock can be
+/// set back.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
-    /// The wall clock.
     pub wall: Time,
-    /// The monotonic clock.
     pub monotonic: Duration,
 }
 
-/// A lease as its holder sees it. Once over, it stays over.
+/// The leader's local view of its lease. Expiry is permanent.
 #[derive(Clone, Copy, Debug)]
 pub struct Hold {
-    /// When the last request that succeeded was sent: its answer may have taken any time.
+    /// When the last successful request was sent. Its response may have been delayed arbitrarily.
     sent: Option<Moment>,
 }
 
 impl Hold {
-    /// The request that took the lease was sent then.
+    /// A lease acquired by a request that was sent at `sent`.
     #[must_use]
     pub const fn taken(sent: Moment) -> Self {
         Self { sent: Some(sent) }
     }
 
-    /// A renewal that was sent then has succeeded.
+    /// Records a successful renewal that was sent at `sent`.
     pub fn renewed(&mut self, sent: Moment, now: Moment) {
         self.sent = self.left(now).map(|_| sent);
     }
 
-    /// How much longer it can be relied on, by the clock that moved more.
+    /// The remaining time, by whichever clock has advanced more. `None` once expired.
     pub fn left(&mut self, now: Moment) -> Option<Duration> {
         let sent = self.sent?;
-        let passed = now.monotonic.saturating_sub(sent.monotonic);
-        let passed = passed.max(now.wall.since(sent.wall));
-        self.sent = (passed < HOLD).then_some(sent);
-        self.sent.map(|_| HOLD - passed)
+        let elapsed = now.monotonic.saturating_sub(sent.monotonic);
+        let elapsed = elapsed.max(now.wall.since(sent.wall));
+        self.sent = (elapsed < HOLD).then_some(sent);
+        self.sent.map(|_| HOLD - elapsed)
     }
 }
 
-/// What tells a coordinator from the others, also over restarts.
+/// Identifies a coordinator across restarts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Identity {
-    /// The host name of its machine.
+    /// The machine's hostname.
     pub name: String,
-    /// Where the others reach its gRPC port, as `HOST:PORT`.
+    /// The advertised gRPC address, as `HOST:PORT`.
     pub address: String,
 }
 
-/// The lease as the database has it.
+/// The lease record in the database.
 #[derive(Clone, Debug, Default)]
 pub struct StoredLease {
-    /// Grows with each leader: when it began, in milliseconds by the database's clock.
+    /// The start of the leadership term, in milliseconds by the database's clock. Increases with
+    /// each leader.
     pub term: i64,
-    /// Who has it; `None` once it is over.
+    /// `None` once the lease has expired.
     pub holder: Option<Identity>,
-    /// The newest format in which a leader has written.
+    /// The newest storage format that a leader has written.
     pub format: u32,
 }
 
-/// What a coordinator that does not lead does next.
+/// The next action of a standby coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Step {
-    /// Try to take the lease.
+    /// Try to acquire the lease.
     Take,
     /// Forward requests to the holder.
     Follow(Identity),
-    /// Nobody leads, but this version would drop fields that it does not know.
+    /// There is no leader, but this version would drop stored fields that it does not know.
     TooOld,
 }
 
 impl StoredLease {
-    /// What a coordinator does about this lease. A new process need not wait for the lease of the one
-    /// whose port it has. It may do so once: two with the same identity must not take turns.
+    /// Chooses a standby's next action. A restarted process may take over its predecessor's lease
+    /// without waiting, but only once, so that two processes with the same identity do not
+    /// alternate.
     #[must_use]
     pub fn step(&self, me: &Member, has_led: bool) -> Step {
         match &self.holder {
@@ -101,64 +103,61 @@ impl StoredLease {
     }
 }
 
-/// What a coordinator says of itself.
+/// The details that a coordinator publishes about itself.
 #[derive(Clone, Debug, Default)]
 pub struct Member {
-    /// Who it is.
     pub identity: Identity,
-    /// The version of its program.
+    /// The version of the binary.
     pub version: String,
-    /// The newest format that it knows.
+    /// The newest supported storage format.
     pub format: u32,
-    /// Settings that count while it leads, by their names.
+    /// The settings that apply while this coordinator leads, by name.
     pub settings: BTreeMap<String, String>,
 }
 
-/// A coordinator as the database has it.
+/// A coordinator's record in the database.
 #[derive(Clone, Debug)]
 pub struct Listed {
-    /// What it says of itself.
     pub member: Member,
-    /// Whether it has the lease.
+    /// Whether the coordinator holds the lease.
     pub leads: bool,
-    /// Since when it leads, or stands by.
+    /// When the coordinator became leader or standby.
     pub since: Time,
-    /// When it last wrote.
+    /// The time of the last write.
     pub last_seen: Time,
-    /// How long ago that is.
+    /// The time elapsed since `last_seen`.
     pub silent_for: Duration,
-    /// How far its clock is from the database's.
+    /// The clock skew relative to the database.
     pub clock_off: Duration,
 }
 
-/// What an operator should know about a coordinator.
+/// An operator warning about a coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Concern<'a> {
-    /// It has not written for so long.
+    /// The coordinator has not written for this long.
     Gone(Duration),
-    /// Its clock is off by so much.
+    /// The coordinator's clock is skewed by this much.
     Clock(Duration),
-    /// It does not know the stored format, so it never takes over.
+    /// The coordinator does not support the storage format, so it cannot become leader.
     TooOld,
-    /// A setting would change when it takes over.
+    /// A setting would change on failover.
     Differs {
-        /// Which.
         setting: &'a str,
-        /// Its value there.
+        /// The value on this coordinator.
         own: &'a str,
-        /// Its value at the leader.
+        /// The value on the leader.
         leader: &'a str,
     },
 }
 
 impl Listed {
-    /// Whether it ended without saying so, or cannot reach the database.
+    /// Whether the coordinator has crashed or cannot reach the database.
     #[must_use]
     pub fn is_gone(&self) -> bool {
         self.silent_for > GONE_AFTER
     }
 
-    /// What is odd about it, beside the leader.
+    /// The warnings about this coordinator, including differences from the leader.
     #[must_use]
     pub fn concerns<'a>(&'a self, leader: &'a Member) -> Vec<Concern<'a>> {
         if self.is_gone() {

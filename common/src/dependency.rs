@@ -15,9 +15,9 @@ pub use rules::Violation;
 
 /// The key in drafts and problems.
 pub const FIELD: &str = "depends_on";
-/// Most direct parents of a monitor or heartbeat.
+/// The maximum number of direct parents of a monitor or heartbeat.
 pub const PARENTS_MAX: usize = 10;
-/// Most monitors and heartbeats in one chain of dependencies, including both ends.
+/// The maximum length of a dependency chain, including both ends.
 pub const LEVELS_MAX: usize = 8;
 
 /// Which monitors and heartbeats depend on which. It stores only those that have an edge.
@@ -56,30 +56,30 @@ impl Graph {
         }
     }
 
-    /// Whether nothing depends on anything.
+    /// Whether the graph has no edges.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.parents.is_empty()
     }
 
-    /// What `id` depends on directly, in the configured order.
+    /// The direct dependencies of `id`, in the configured order.
     #[must_use]
     pub fn parents(&self, id: MonitorId) -> &[MonitorId] {
         self.parents.get(&id).map_or(&[], Vec::as_slice)
     }
 
-    /// What depends directly on `id`, ordered by ID.
+    /// The direct dependents of `id`, ordered by ID.
     pub fn children(&self, id: MonitorId) -> impl Iterator<Item = MonitorId> {
         self.children.get(&id).into_iter().flatten().copied()
     }
 
-    /// What `id` depends on directly or indirectly, nearest first.
+    /// The direct and indirect dependencies of `id`, nearest first.
     #[must_use]
     pub fn ancestors(&self, id: MonitorId) -> Vec<MonitorId> {
         reachable(id, |node| self.parents(node).iter().copied())
     }
 
-    /// What depends directly or indirectly on `id`, nearest first.
+    /// The direct and indirect dependents of `id`, nearest first.
     #[must_use]
     pub fn dependents(&self, id: MonitorId) -> Vec<MonitorId> {
         reachable(id, |node| self.children(node))

@@ -1,6 +1,6 @@
-//! What an edit changes, in words: field by field, secrets never shown.
+//! Computes the field-by-field diff of an edit, without revealing secrets.
 
-/// A field of an object, under the name that users write.
+/// A field of an object, with its user-facing name.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Field {
     name: &'static str,
@@ -11,7 +11,7 @@ pub struct Field {
 }
 
 impl Field {
-    /// A field that may be shown.
+    /// A field without secrets.
     pub fn new(name: &'static str, value: impl Into<String>) -> Self {
         let value = value.into();
         Self {
@@ -22,7 +22,7 @@ impl Field {
         }
     }
 
-    /// A field whose value is, or holds, a secret: compared, but shown as `shown`.
+    /// A field that contains a secret. `value` is compared, and `shown` is displayed.
     pub fn secret(name: &'static str, value: impl Into<String>, shown: impl Into<String>) -> Self {
         Self {
             name,
@@ -62,14 +62,13 @@ impl Field {
     }
 }
 
-/// One field that differs. Where only a secret differs, both texts are the same.
+/// A changed field. If only a secret changed, `from` and `to` are equal.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Change {
-    /// The field's name.
     pub field: &'static str,
-    /// What it was; empty: nothing.
+    /// The old value, or empty if unset.
     pub from: String,
-    /// What it is; empty: nothing.
+    /// The new value, or empty if unset.
     pub to: String,
 }
 
@@ -88,14 +87,14 @@ pub fn difference(before: &[Field], after: &[Field]) -> Vec<Change> {
             continue;
         }
         seen.push(name);
-        let was = named(before, name).unwrap_or_else(|| absent(name));
-        let is = named(after, name).unwrap_or_else(|| absent(name));
-        if was.value != is.value {
-            hides_secret |= was.shown != is.shown && is.replaces_secret_of(&was);
+        let old = named(before, name).unwrap_or_else(|| absent(name));
+        let new = named(after, name).unwrap_or_else(|| absent(name));
+        if old.value != new.value {
+            hides_secret |= old.shown != new.shown && new.replaces_secret_of(&old);
             changes.push(Change {
                 field: name,
-                from: was.shown,
-                to: is.shown,
+                from: old.shown,
+                to: new.shown,
             });
         }
     }

@@ -1,11 +1,11 @@
-//! Durations as users write them: `500ms`, `5s`, `1h30m`, `25h`, `30d`.
+//! Parses and formats durations such as `500ms`, `5s`, `1h30m`, `25h` and `30d`.
 //!
-//! Whole numbers with units, largest unit first, each unit once. A bare `0` is zero, which turns
-//! things off where that is allowed. Nothing finer than a millisecond exists in Vigilmon.
+//! A duration consists of integers with units, largest first and each at most once. The resolution
+//! is one millisecond. A bare `0` is valid, and disables some settings.
 //!
-//! Other spellings whose meaning is plain are taken: `30 s`, `30S`, `5 min`, `2 hours`. A number
-//! without a unit is refused, since half of all tools mean seconds by it and the others minutes; so
-//! is `5M`, which elsewhere is five months.
+//! Unambiguous variants such as `30 s`, `30S`, `5 min` and `2 hours` are accepted. Other numbers
+//! without a unit are rejected, because tools disagree on seconds or minutes. So is `5M`, which can
+//! mean five months.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const UNITS: [(&str, u64); 5] = [
     ("ms", 1),
 ];
 
-/// Other names of the units, in any case.
+/// Case-insensitive aliases of the units.
 const NAMES: [&[&str]; 5] = [
     &["d", "day", "days"],
     &["h", "hr", "hrs", "hour", "hours"],
@@ -30,17 +30,17 @@ const NAMES: [&[&str]; 5] = [
     &["ms", "msec", "msecs", "millisecond", "milliseconds"],
 ];
 
-/// A text that is not a duration.
+/// A parse error, with the rejected input.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{}", explained(.0))]
 pub struct InvalidDuration(pub String);
 
 fn explained(text: &str) -> String {
-    let small = text.to_ascii_lowercase();
+    let lowercase = text.to_ascii_lowercase();
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         format!("`{text}` has no unit; use {text}s, {text}m, {text}h or {text}d")
-    } else if small != text && parse(&small).is_ok() {
-        format!("`{text}` is ambiguous (minutes or months); use {small} for minutes")
+    } else if lowercase != text && parse(&lowercase).is_ok() {
+        format!("`{text}` is ambiguous (minutes or months); use {lowercase} for minutes")
     } else {
         format!(
             "`{text}` is not a valid duration; use a value such as 500ms, 5s, 1h30m, 25h or 30d"
@@ -48,10 +48,10 @@ fn explained(text: &str) -> String {
     }
 }
 
-/// Reads a duration.
+/// Parses a duration.
 ///
 /// # Errors
-/// The text is no duration, or one longer than [`DURATION_MAX`].
+/// The syntax is invalid, or the value exceeds [`DURATION_MAX`].
 pub fn parse(text: &str) -> Result<Duration, InvalidDuration> {
     let text = text.trim();
     let refused = || InvalidDuration(text.chars().take(40).collect());
@@ -70,16 +70,16 @@ pub fn parse(text: &str) -> Result<Duration, InvalidDuration> {
             .find(|c: char| !c.is_ascii_alphabetic())
             .unwrap_or(tail.len());
         let (unit, tail) = tail.split_at(letters);
-        let place = unit_of(unit).ok_or_else(refused)?;
-        if place < next_unit {
+        let index = unit_of(unit).ok_or_else(refused)?;
+        if index < next_unit {
             return Err(refused());
         }
         let number: u64 = number.parse().map_err(|_| refused())?;
         millis = number
-            .checked_mul(UNITS[place].1)
+            .checked_mul(UNITS[index].1)
             .and_then(|part| millis.checked_add(part))
             .ok_or_else(refused)?;
-        next_unit = place + 1;
+        next_unit = index + 1;
         rest = tail.trim_start();
     }
     let span = Duration::from_millis(millis);
@@ -90,16 +90,16 @@ pub fn parse(text: &str) -> Result<Duration, InvalidDuration> {
     }
 }
 
-/// The place of a unit, by its short name or another one.
+/// The index in `UNITS` of a unit name or alias.
 fn unit_of(name: &str) -> Option<usize> {
     let short = UNITS.iter().position(|(unit, _)| *unit == name);
     short.or_else(|| {
-        let named = |names: &[&str]| names.iter().any(|one| one.eq_ignore_ascii_case(name));
+        let named = |names: &[&str]| names.iter().any(|alias| alias.eq_ignore_ascii_case(name));
         NAMES.iter().position(|names| named(names))
     })
 }
 
-/// Writes a duration so that [`parse`] reads it back; what is below a millisecond is cut off.
+/// Formats a duration in the syntax of [`parse`], truncated to milliseconds.
 #[must_use]
 pub fn format(span: Duration) -> String {
     let mut millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
@@ -107,9 +107,9 @@ pub fn format(span: Duration) -> String {
         return "0s".to_owned();
     }
     let mut text = String::new();
-    for (place, (unit, size)) in UNITS.iter().enumerate() {
-        // 25h reads better than 1d1h: days stand alone.
-        if (place == 0 && !millis.is_multiple_of(*size)) || millis < *size {
+    for (index, (unit, size)) in UNITS.iter().enumerate() {
+        // Use days only for whole days: 25h reads better than 1d1h.
+        if (index == 0 && !millis.is_multiple_of(*size)) || millis < *size {
             continue;
         }
         text.push_str(&(millis / size).to_string());
@@ -119,7 +119,7 @@ pub fn format(span: Duration) -> String {
     text
 }
 
-/// Writes a measured span for people: `850 ms`, `1.40 s`.
+/// Formats a measurement for display: `850 ms`, `1.40 s`.
 #[must_use]
 pub fn rounded(span: Duration) -> String {
     if span < Duration::from_secs(1) {

@@ -271,25 +271,24 @@ pub fn nonce(monitor: MonitorId, now: Time, counter: u64) -> u64 {
     first_u64(&digest).max(1)
 }
 
-/// What a row is about.
+/// The subject of an outbox entry.
 #[derive(Clone, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum RowSubject {
     /// An incident's transition.
     Incident(IncidentId),
-    /// A warning.
     Warning(WarningId),
-    /// A `channel test`, told apart by this text.
+    /// A `channel test`, identified by a nonce.
     Test(String),
 }
 
-/// Why a row is sent.
+/// Why an outbox entry is sent.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Purpose {
     /// The transition itself.
     Notice,
     /// A copy of what this channel could not deliver.
     Fallback(ChannelId),
-    /// The incident, to somebody who hears of it later because nobody has taken it.
+    /// An escalation step.
     Step,
     /// A notice that a silence or a dependency holds back.
     Held,

@@ -1,8 +1,7 @@
-//! The domain core of Vigilmon: everything that can be decided without a socket, a clock, a disk
-//! or a random number.
+//! The domain core of Vigilmon: all logic that needs no socket, clock, disk or random number.
 //!
-//! Machines take an input and the time, and return effects: `on(&mut self, input, now)`. The
-//! daemons hold sockets, files and timers around them. ARCHITECTURE.md lists the folders.
+//! State machines take an input and the time, and return effects: `on(&mut self, input, now)`. The
+//! daemons provide the sockets, files and timers. ARCHITECTURE.md lists the directories.
 #![deny(clippy::wildcard_enum_match_arm)]
 
 pub mod account;

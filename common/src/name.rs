@@ -1,4 +1,4 @@
-//! Names that users give, and regions.
+//! Validates resource names, display names and region IDs.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -12,16 +12,16 @@ mod characters;
 pub(crate) use characters::Class;
 pub use characters::{composed, composed_values, has_labels, is_same};
 
-/// Longest name, in characters.
+/// In characters.
 pub const NAME_MAX: usize = 100;
-/// Longest name for people, in characters.
+/// In characters.
 const DISPLAY_NAME_MAX: usize = 60;
-/// Longest region id, in characters.
+/// In characters.
 pub const REGION_MAX: usize = 40;
 
-/// The name of a monitor, channel, route …: 1–100 letters and digits of any script, space, `.`, `_`
-/// and `-`, first and last a letter or digit. It is composed (NFC), so that two that look the same
-/// are the same; case counts.
+/// A resource name: 1–100 letters and digits of any script, spaces, `.`, `_` and `-`, starting and
+/// ending with a letter or digit. Case-sensitive, and normalized to NFC so that identical-looking
+/// names compare equal.
 #[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Name(Arc<str>);
 
@@ -29,22 +29,19 @@ pub struct Name(Arc<str>);
 #[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Region(Arc<str>);
 
-/// A text that cannot be a name or a region; the message says what would be one.
+/// An invalid name or region ID. The message describes the valid form.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
-    /// Not a name.
     #[error(
         "use 1 to {NAME_MAX} letters, digits, spaces and . _ -, starting and ending with a letter \
          or digit"
     )]
     Name,
-    /// Not a name for one of its characters: what to do about it.
+    /// The name contains an invalid character. The string describes the fix.
     #[error("{0}")]
     Character(String),
-    /// Not a name for people.
     #[error("use 1 to {DISPLAY_NAME_MAX} characters on a single line")]
     DisplayName,
-    /// Not a region id.
     #[error(
         "use 1 to {REGION_MAX} lowercase letters and digits, optionally separated by single \
          hyphens, such as us-east"
@@ -53,10 +50,10 @@ pub enum InvalidName {
 }
 
 impl Name {
-    /// Checks and takes a name. White space around it is none of it: it comes with copied texts.
+    /// Validates a name, after trimming the whitespace that copied text often has.
     ///
     /// # Errors
-    /// The text breaks a rule of names.
+    /// The name is invalid.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let text = composed(text.trim());
         let edge = |c: Option<char>| c.is_some_and(|c| Class::of(c) != Class::Separator);
@@ -69,7 +66,6 @@ impl Name {
         }
     }
 
-    /// The name, composed.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -83,10 +79,10 @@ impl Borrow<str> for Name {
 }
 
 impl Region {
-    /// Checks and takes a region id.
+    /// Validates a region ID.
     ///
     /// # Errors
-    /// The text breaks a rule of region ids.
+    /// The ID is invalid.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let part = |p: &str| {
             !p.is_empty()
@@ -100,14 +96,14 @@ impl Region {
         }
     }
 
-    /// The id, as CLI, JSON, logs and metrics print it.
+    /// The ID, as shown in the CLI, JSON, logs and metrics.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The name that messages and pages show unless the operator set one: parts at `-`, two
-    /// letters in capitals, longer ones capitalised (`us-east` → `US-East`).
+    /// The default display name. Two-letter parts are uppercased and others are capitalized:
+    /// `us-east` → `US-East`.
     #[must_use]
     pub fn display_name(&self) -> String {
         let shown = |part: &str| match part.len() {
@@ -118,10 +114,10 @@ impl Region {
     }
 }
 
-/// Checks a name for people: one line, composed, without white space around it.
+/// Validates a display name, trims it and normalizes it to NFC.
 ///
 /// # Errors
-/// It is empty, too long, or more than a line.
+/// The name is empty, too long, or contains a control character.
 pub fn display_name(text: &str) -> Result<String, InvalidName> {
     let text = text.trim();
     let fits = (1..=DISPLAY_NAME_MAX).contains(&text.chars().count());

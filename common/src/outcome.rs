@@ -1,18 +1,18 @@
-//! What one check told us, and whose fault it was.
+//! Check outcomes and their reason codes.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What one check saw.
+/// The outcome of one check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
-    /// The target answered as the monitor demands.
+    /// The response satisfied all assertions.
     Up,
-    /// It answered, but slower or closer to expiry than the monitor likes. Counts as up.
+    /// The target is slow or close to expiry. Counts as up.
     Degraded(Reason),
-    /// The target, or the road to it, failed. Counts as a down vote.
+    /// The target or the network path to it failed. Counts as a down vote.
     Down(Reason),
-    /// *We* failed: no file descriptors, no local resolver, overload. Never a vote.
+    /// The agent itself failed: no file descriptors, no local resolver, overload. Never a vote.
     Inconclusive(Reason),
 }
 
@@ -28,7 +28,7 @@ impl Outcome {
         }
     }
 
-    /// Why it is not simply up.
+    /// `None` for `Up`.
     #[must_use]
     pub const fn reason(&self) -> Option<&Reason> {
         match self {
@@ -39,20 +39,20 @@ impl Outcome {
         }
     }
 
-    /// Whether it may make a vote.
+    /// Whether the outcome can count as a vote.
     #[must_use]
     pub const fn is_conclusive(&self) -> bool {
         !matches!(self, Self::Inconclusive(_))
     }
 
-    /// Whether it counts as a failure of the target.
+    /// Whether the target failed.
     #[must_use]
     pub const fn is_down(&self) -> bool {
         matches!(self, Self::Down(_))
     }
 }
 
-/// An [`Outcome`] without its reason: what metrics, tables and JSON name.
+/// An [`Outcome`] without its reason, for metrics, tables and JSON.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum OutcomeKind {
     /// See [`Outcome::Up`].
@@ -66,10 +66,9 @@ pub enum OutcomeKind {
 }
 
 impl OutcomeKind {
-    /// Every kind.
     pub const ALL: [Self; 4] = [Self::Up, Self::Degraded, Self::Down, Self::Inconclusive];
 
-    /// The word for it in JSON, metrics and tables.
+    /// The name in JSON, metrics and tables.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -87,13 +86,12 @@ impl fmt::Display for OutcomeKind {
     }
 }
 
-/// Longest text of a reason, in bytes; longer ones are cut when they are made.
+/// The maximum length of a reason's text, in bytes. Longer text is truncated.
 pub const REASON_TEXT_MAX: usize = 300;
 
-/// Why an outcome, a transition or a decision is as it is: a stable code and one line for people.
+/// The cause of an outcome, transition or decision: a stable code and a human-readable line.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reason {
-    /// The stable code.
     pub code: ReasonCode,
     /// One line, such as `503 Service Unavailable`; carries no secret.
     pub text: String,
@@ -102,7 +100,7 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// A reason whose text is cut to one line of at most [`REASON_TEXT_MAX`] bytes.
+    /// Truncates `text` to one line of at most [`REASON_TEXT_MAX`] bytes.
     #[must_use]
     pub fn new(code: ReasonCode, text: impl Into<String>) -> Self {
         let mut text: String = text.into();
@@ -124,7 +122,7 @@ impl Reason {
         }
     }
 
-    /// The same with the HTTP status that was seen.
+    /// Adds the HTTP status of the response.
     #[must_use]
     pub fn with_status(mut self, status: u16) -> Self {
         self.status_code = Some(status);
@@ -185,17 +183,17 @@ reason_codes! {
     HttpStatus = "http_status";
     /// A header was not as expected.
     HttpHeader = "http_header";
-    /// The body did not contain, or did contain, what it should (not).
+    /// A body assertion failed.
     HttpBody = "http_body";
     /// A JSON assertion did not hold.
     HttpJson = "http_json";
-    /// The body was longer than is read, and an assertion was not met within that.
+    /// The body exceeded the read limit, and an assertion failed on the part that was read.
     HttpBodyTruncated = "http_body_truncated";
-    /// The header section was longer than is read.
+    /// The headers exceeded the read limit.
     HttpHeadersTooLarge = "http_headers_too_large";
-    /// The answer was not HTTP.
+    /// The response was not valid HTTP.
     HttpProtocol = "http_protocol";
-    /// More redirects than allowed, or one that leads nowhere.
+    /// Too many redirects, or an invalid one.
     HttpRedirects = "http_redirects";
     /// Slower than the monitor's limit.
     Latency = "latency";
@@ -203,13 +201,13 @@ reason_codes! {
     Timeout = "timeout";
     /// The name does not exist.
     DnsNxdomain = "dns_nxdomain";
-    /// The name server answered with another response code than expected.
+    /// The name server returned an unexpected response code.
     DnsRcode = "dns_rcode";
     /// A record is missing.
     DnsAnswer = "dns_answer";
     /// The name could not be resolved.
     DnsFailure = "dns_failure";
-    /// More pings stayed without a reply than allowed.
+    /// Packet loss exceeded the limit.
     PingLoss = "ping_loss";
     /// The connection was refused.
     TcpRefused = "tcp_refused";
@@ -217,9 +215,9 @@ reason_codes! {
     TcpReset = "tcp_reset";
     /// No route to the address.
     TcpUnreachable = "tcp_unreachable";
-    /// The server answered something else than was expected of its port.
+    /// The server did not send the expected response.
     TcpExpect = "tcp_expect";
-    /// The gRPC server says that it does not serve, or does not say.
+    /// The gRPC server reported a status other than serving, or none.
     GrpcStatus = "grpc_status";
     /// The server rejected the login.
     AuthFailed = "auth_failed";
@@ -259,7 +257,7 @@ reason_codes! {
     DomainNotFound = "domain_not_found";
     /// The domain's expiration date is not available.
     DomainUnknown = "domain_unknown";
-    /// The certificate is of no trusted authority.
+    /// The certificate was not issued by a trusted CA.
     TlsUntrusted = "tls_untrusted";
     /// The certificate has expired.
     TlsExpired = "tls_expired";
@@ -273,11 +271,11 @@ reason_codes! {
     TlsHandshake = "tls_handshake";
     /// The certificate expires soon.
     CertificateExpiring = "certificate_expiring";
-    /// The address is denied by the agent's policy; nobody looked at it.
+    /// The agent's policy denies the address, so it was not checked.
     AddressDenied = "address_denied";
     /// No ping came in time.
     HeartbeatMissed = "heartbeat_missed";
-    /// The job said that it failed.
+    /// The job reported a failure.
     HeartbeatFailed = "heartbeat_failed";
     /// A run took longer than allowed.
     HeartbeatOverrun = "heartbeat_overrun";
@@ -287,7 +285,7 @@ reason_codes! {
     MonitorPaused = "monitor_paused";
     /// The agent has no file descriptors left.
     AgentDescriptors = "agent_descriptors";
-    /// The agent has no way there: no route at all, or its own machine forbids it.
+    /// The agent has no route to the target, or its host blocks the connection.
     AgentRoute = "agent_route";
     /// The agent's resolver does not answer.
     AgentResolver = "agent_resolver";
@@ -295,12 +293,11 @@ reason_codes! {
     AgentPorts = "agent_ports";
     /// The agent's clock jumped.
     AgentClock = "agent_clock";
-    /// The agent could not start the check in time or stood still during it, or its machine is out of
-    /// memory.
+    /// The agent started the check too late, stalled during it, or ran out of memory.
     AgentOverload = "agent_overload";
-    /// The agent cannot do this kind of check.
+    /// The agent does not support this check type.
     AgentCapability = "agent_capability";
-    /// Neither the target nor any of the agent's references answered.
+    /// Neither the target nor any of the agent's reference targets responded.
     AgentBlind = "agent_blind";
     /// A region with monitors has no agent.
     RegionLost = "region_lost";
@@ -314,7 +311,7 @@ reason_codes! {
     StoreFailing = "store_failing";
     /// A clock is off.
     ClockOff = "clock_off";
-    /// Pings were due while Vigilmon could not hear them.
+    /// Pings were due during coordinator downtime.
     OwnDowntime = "own_downtime";
 }
 

@@ -1,20 +1,20 @@
-//! What is wrong with an input, said for people: the field, the value, the remedy.
+//! Validation errors, each with a field, a message and a fix.
 //!
-//! Validation collects all problems before it refuses, so that nobody mends one to meet the next.
+//! Validation collects all errors, so that the user can fix them in one pass.
 
 use std::fmt;
 
-/// One thing wrong with an input.
+/// A validation error.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Problem {
     /// The field as the user spells it, such as `http.url` or `timeout`.
     pub field: String,
-    /// What is wrong with which value: `"30x" is not a valid duration`.
+    /// The value and the error: `"30x" is not a valid duration`.
     pub message: String,
-    /// What to do instead: `use 500ms, 5s, 1h30m`. Empty when the message says it all.
+    /// The suggested fix, such as `use 500ms, 5s, 1h30m`. May be empty.
     pub remedy: String,
-    /// A reference to something that does not exist (an unknown region, channel …), as opposed to
-    /// a malformed value: commands end with another exit code.
+    /// Whether the value refers to something that does not exist, such as an unknown region, rather
+    /// than being malformed. The CLI uses a different exit code for this.
     pub dangling: bool,
 }
 
@@ -28,7 +28,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All that is wrong with an input; empty means that it may be used.
+/// All validation errors of an input. Empty if the input is valid.
 #[derive(Clone, Debug, Default, Eq, PartialEq, thiserror::Error)]
 #[error("{}", .list.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct Problems {
@@ -36,13 +36,12 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// Nothing wrong yet.
     #[must_use]
     pub const fn none() -> Self {
         Self { list: Vec::new() }
     }
 
-    /// Notes a malformed value.
+    /// Records a malformed value.
     pub fn add(
         &mut self,
         field: impl Into<String>,
@@ -57,7 +56,7 @@ impl Problems {
         });
     }
 
-    /// Notes a reference to something that does not exist.
+    /// Records a reference to something that does not exist.
     pub fn add_dangling(
         &mut self,
         field: impl Into<String>,
@@ -70,7 +69,7 @@ impl Problems {
         }
     }
 
-    /// Takes what another part of the input had wrong, its fields put below `prefix`.
+    /// Appends `other`, nesting its field names under `prefix`.
     pub fn extend_below(&mut self, prefix: &str, other: Self) {
         self.list.extend(other.list.into_iter().map(|p| Problem {
             field: format!("{prefix}.{}", p.field),
@@ -78,15 +77,14 @@ impl Problems {
         }));
     }
 
-    /// Takes what another part of the input had wrong.
     pub fn extend(&mut self, other: Self) {
         self.list.extend(other.list);
     }
 
-    /// The value when nothing is wrong, else all problems.
+    /// Returns `value` if there are no problems.
     ///
     /// # Errors
-    /// At least one problem was noted.
+    /// At least one problem was recorded.
     pub fn or<T>(self, value: T) -> Result<T, Self> {
         if self.list.is_empty() {
             Ok(value)
@@ -95,13 +93,12 @@ impl Problems {
         }
     }
 
-    /// Whether nothing is wrong.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// The problems, in the order in which they were noted.
+    /// The problems in insertion order.
     #[must_use]
     pub fn as_slice(&self) -> &[Problem] {
         &self.list
@@ -116,12 +113,10 @@ impl From<Problem> for Problems {
     }
 }
 
-/// A word that is none of those allowed.
+/// A value that is not one of the allowed keywords.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("invalid value `{value}` (expected {allowed})")]
 pub struct InvalidWord {
-    /// What was given.
     pub value: String,
-    /// What may be given.
     pub allowed: &'static str,
 }

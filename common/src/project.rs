@@ -19,17 +19,15 @@ pub const DEFAULT_PROJECT: &str = "default";
 /// A project's settings.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Project {
-    /// Its ID, which records store.
+    /// Stored in each of the project's records.
     pub id: ProjectId,
     /// Unique among existing projects. It cannot change.
     pub name: ProjectName,
-    /// The plan that sets its limits.
     pub plan: Plan,
     /// Exceptions to the plan.
     pub overrides: Overrides,
     /// Whether it may reach the operator's network.
     pub trusted: bool,
-    /// When it was created.
     pub created_at: Time,
 }
 
@@ -91,7 +89,6 @@ impl ProjectName {
         Ok(Self(valid.as_str().into()))
     }
 
-    /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -179,7 +176,6 @@ pub struct Limits {
     pub monitors: Option<u32>,
     /// The shortest check interval.
     pub min_every: Option<Duration>,
-    /// Status pages.
     pub status_pages: Option<u32>,
     /// The limit for each other type of resource.
     pub others: Option<u32>,

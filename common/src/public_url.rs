@@ -1,12 +1,12 @@
-//! The address by which people reach the coordinator, and the path in it: `/status` of
+//! The coordinator's public URL and its base path, such as `/status` in
 //! `https://example.org/status/`.
 //!
-//! A proxy in front may pass that path on or cut it off, so requests are answered with it and
-//! without it ([`BasePath::inside`]); what is sent out always begins with it ([`BasePath::link`]).
-//! Between the two nobody knows of it.
+//! A reverse proxy may forward or strip the base path, so requests are accepted with and without it
+//! ([`BasePath::inside`]). Generated links always include it ([`BasePath::link`]). Handlers never
+//! see it.
 //!
-//! The path stands as it is in links, cookies and configurations of proxies. So only characters that
-//! mean the same in all of them are taken.
+//! The path appears verbatim in links, cookies and proxy configurations, so it may contain only
+//! characters that are safe in all of them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use url::Url;
 use crate::id::ProjectId;
 use crate::problem::Problems;
 
-/// Longest path of a public URL: cookies and forms carry it beside the paths of pages.
+/// The maximum length of a base path, which must fit into cookies and forms along with a page path.
 const PATH_MAX: usize = 200;
 
-/// The first parts of the paths that the coordinator serves. A request whose path begins with the
-/// base is taken as below it only if one of them follows.
+/// The first segments of the coordinator's routes. The base path is stripped from a request only if
+/// a known segment follows it.
 const SERVED: [&str; 13] = [
     "agents",
     "api",
@@ -37,21 +37,22 @@ const SERVED: [&str; 13] = [
     "sign-out",
 ];
 
-/// What other paths begin with: ping URLs as Cronitor has them, and pages that are newer than the first
-/// release. Each goes on behind that, with what no path in [`SERVED`] begins with, so that a base may be called so too.
+/// The first segments of Cronitor-style ping URLs and of pages added after the first release. They
+/// are valid base paths, because their routes never continue with a segment in
+/// [`RESERVED_SEGMENTS`].
 const SERVED_BELOW: [&str; 11] = [
     "account", "ack", "alerts", "new", "p", "projects", "publish", "reports", "settings", "status",
     "wall",
 ];
 
-/// Reads a public URL; `None` after saying what is wrong with it at `field`. A path that can be one
-/// ends with a slash.
+/// Parses a public URL and appends a slash to a valid base path. On failure, records a problem for
+/// `field` and returns `None`.
 pub fn parse(text: &str, field: &str, problems: &mut Problems) -> Option<Url> {
     const WRITE: &str = "use http:// or https:// and a host, such as https://status.example.org";
-    let is_good = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
-    let Some(mut url) = Url::parse(text).ok().filter(is_good) else {
+    let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
+    let Some(mut url) = Url::parse(text).ok().filter(is_valid) else {
         let message = match text.contains('@') {
-            // Perhaps a password is before that.
+            // The text may contain a password.
             true => "not a valid HTTP or HTTPS URL".to_owned(),
             false => format!("`{text}` is not a valid HTTP or HTTPS URL"),
         };
@@ -64,19 +65,19 @@ pub fn parse(text: &str, field: &str, problems: &mut Problems) -> Option<Url> {
     Some(url)
 }
 
-/// Why links that begin with this URL may not work. The first release took such URLs: a coordinator
-/// that has one starts, and warns.
+/// Warnings about a URL that may produce broken links. They are not errors, because the first
+/// release accepted such URLs.
 #[must_use]
 pub fn doubts(url: &Url) -> Problems {
     const FIELD: &str = "public_url";
-    let mut doubts = Problems::none();
+    let mut warnings = Problems::none();
     if !url.username().is_empty() || url.password().is_some() {
         let message = "contains a username or password, which would appear in every link";
-        doubts.add(FIELD, message, "remove the credentials");
+        warnings.add(FIELD, message, "remove the credentials");
     }
     if url.query().is_some() || url.fragment().is_some() {
         let message = "contains a query or fragment, so paths cannot be appended to it";
-        doubts.add(
+        warnings.add(
             FIELD,
             message,
             "remove the part that starts with `?` or `#`",
@@ -85,9 +86,9 @@ pub fn doubts(url: &Url) -> Problems {
     if let Err(error) = BasePath::parse(url.path()) {
         let remedy = "use a path such as /status/, with only letters, digits and - . _ ~ between single \
              slashes";
-        doubts.add(FIELD, error.to_string(), remedy);
+        warnings.add(FIELD, error.to_string(), remedy);
     }
-    doubts
+    warnings
 }
 
 /// The public URL that a project's dashboard URL starts with. Ping URLs, status pages and
@@ -100,33 +101,30 @@ pub fn without_project(dashboard_url: &str, project: ProjectId) -> &str {
     }
 }
 
-/// Why a path cannot be that of a public URL.
+/// Why a base path is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidBasePath {
-    /// Proxies make one of them, or not.
+    /// Only some proxies merge consecutive slashes.
     #[error("the path contains consecutive slashes")]
     Slashes,
-    /// It would be written in several ways.
+    /// The character has several encodings.
     #[error("the path contains the invalid character `{0}`")]
     Character(char),
-    /// It is longer than anybody needs.
     #[error("the path is longer than {PATH_MAX} characters")]
     Long,
-    /// It could not be told from a page.
     #[error("the path starts with /{0}, which conflicts with the coordinator's own pages")]
     Served(&'static str),
 }
 
-/// The path of a public URL, below which everything is linked; cheap to clone. It is written without
-/// a slash at its end, so that a path can follow: `/status`, or nothing at all.
+/// The prefix of all links, without a trailing slash: `/status`, or empty. Cheap to clone.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct BasePath(Arc<str>);
 
 impl BasePath {
-    /// Reads the path of a URL; a slash at its end changes nothing.
+    /// Parses a URL path, ignoring a trailing slash.
     ///
     /// # Errors
-    /// It cannot be a base.
+    /// The path is not a valid base path.
     pub fn parse(path: &str) -> Result<Self, InvalidBasePath> {
         if path.trim_matches('/').is_empty() {
             return Ok(Self::default());
@@ -140,8 +138,8 @@ impl BasePath {
         if parts.split('/').any(str::is_empty) {
             return Err(InvalidBasePath::Slashes);
         }
-        if let Some(odd) = parts.chars().find(|&c| c != '/' && !is_plain(c)) {
-            return Err(InvalidBasePath::Character(odd));
+        if let Some(invalid) = parts.chars().find(|&c| c != '/' && !is_plain(c)) {
+            return Err(InvalidBasePath::Character(invalid));
         }
         match SERVED.iter().find(|served| is_below(parts, served)) {
             Some(served) => Err(InvalidBasePath::Served(served)),
@@ -149,19 +147,19 @@ impl BasePath {
         }
     }
 
-    /// The path of a URL that [`parse`] gave; nothing for another.
+    /// The base path of a URL from [`parse`]. Empty if the path is invalid.
     #[must_use]
     pub fn of(public_url: &Url) -> Self {
         Self::parse(public_url.path()).unwrap_or_default()
     }
 
-    /// The path by which browsers reach one of the coordinator's own, which begins with a slash.
+    /// Prepends the base path to `path`, which starts with a slash.
     #[must_use]
     pub fn link(&self, path: &str) -> String {
         format!("{self}{path}")
     }
 
-    /// The coordinator's own path that a request means, whether or not a proxy cut off the base.
+    /// Strips the base path from a request path, unless a proxy already did.
     #[must_use]
     pub fn inside<'a>(&self, path: &'a str) -> &'a str {
         if self.0.is_empty() {
@@ -179,16 +177,16 @@ impl BasePath {
     }
 }
 
-/// A path that begins with several slashes, with one of them. nginx leaves two where a `location`
-/// has no slash at its end and its `proxy_pass` has one.
+/// Collapses leading slashes. nginx sends two if `proxy_pass` has a trailing slash and `location`
+/// does not.
 fn with_one_slash(path: &str) -> &str {
     let slashes = path.len() - path.trim_start_matches('/').len();
     &path[slashes.saturating_sub(1)..]
 }
 
-/// Whether a path without its first slash begins with this part.
-fn is_below(path: &str, part: &str) -> bool {
-    let rest = path.strip_prefix(part);
+/// Whether `path`, which has no leading slash, starts with `segment`.
+fn is_below(path: &str, segment: &str) -> bool {
+    let rest = path.strip_prefix(segment);
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
@@ -198,7 +196,7 @@ impl fmt::Display for BasePath {
     }
 }
 
-/// Whether requests for this path of the coordinator's are found below every base.
+/// Whether this path is recognized as a route when it follows a base path.
 #[must_use]
 pub fn is_served(path: &str) -> bool {
     let path = path.strip_prefix('/').unwrap_or(path);

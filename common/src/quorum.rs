@@ -1,21 +1,19 @@
-//! Quorum: how many of a monitor's regions must agree before it is called down.
+//! Quorum arithmetic: how many regions must agree that a monitor is down.
 //!
-//! # Why a quorum
-//! One failing place is more often a broken road than a broken house. A monitor is down only when
-//! enough *independent* regions say so at about the same time.
+//! A failure in one region is more often a network problem than an outage, so a monitor is down
+//! only when enough independent regions report it at about the same time.
 //!
-//! # The rule
-//! `assigned` counts the regions that can check the monitor, and includes lost ones. With `down`
-//! and `up` the regions that vote so, and `required` the policy's number:
+//! `assigned` counts the regions that can check the monitor, including lost ones. `down` and `up`
+//! count the votes, and `required` comes from the policy:
 //!
-//! | holds                                | means                                             |
-//! |--------------------------------------|---------------------------------------------------|
-//! | `down + up < required`               | below the floor: `Unknown`, nothing opens or closes |
-//! | `down >= required`                   | met: a global incident may open                   |
-//! | `up >= assigned - required + 1`      | refuted: the others cannot make it, whatever they say |
+//! | Condition | Result |
+//! |---|---|
+//! | `down + up < required` | Too few votes: `Unknown`, and no incident opens or closes |
+//! | `down >= required` | Met: a global incident may open |
+//! | `up >= assigned - required + 1` | Refuted: the other regions cannot reach the quorum |
 //!
-//! Met and refuted are never both true. Which votes count, and what else opening and closing ask
-//! for, is [`crate::decide`].
+//! A quorum is never both met and refuted. [`crate::decide`] determines which votes count, and the
+//! other conditions for opening and resolving incidents.
 
 use std::fmt;
 use std::num::NonZeroU8;
@@ -33,7 +31,7 @@ pub enum Policy {
     Any,
     /// Every region.
     All,
-    /// This many.
+    /// A fixed number of regions.
     AtLeast(NonZeroU8),
 }
 
@@ -70,21 +68,16 @@ pub struct Quorum {
     assigned: u8,
 }
 
-/// Why a quorum was refused.
+/// Why a quorum is invalid.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidQuorum {
-    /// Nobody to agree.
     #[error("a quorum requires at least one region")]
     NoRegions,
-    /// More regions than a monitor may have.
     #[error("too many regions ({0}); a monitor can have at most 255")]
     TooManyRegions(usize),
-    /// More must agree than there are.
     #[error("a quorum of {required} exceeds the number of regions ({assigned})")]
     Unreachable {
-        /// How many must agree.
         required: u8,
-        /// How many there are.
         assigned: u8,
     },
 }
@@ -123,25 +116,25 @@ impl Quorum {
         self.assigned
     }
 
-    /// Whether so many votes, of either sort, are enough to say anything: the floor.
+    /// Whether there are enough votes, up or down, for a verdict.
     #[must_use]
     pub const fn is_heard(self, votes: u8) -> bool {
         votes >= self.required
     }
 
-    /// Whether so many Down votes make it.
+    /// Whether this many Down votes reach the quorum.
     #[must_use]
     pub const fn is_met(self, down: u8) -> bool {
         down >= self.required
     }
 
-    /// How many Up votes refute it: with these, the others cannot make it.
+    /// The number of Up votes that make the quorum unreachable.
     #[must_use]
     pub const fn refuting(self) -> u8 {
         self.assigned - self.required + 1
     }
 
-    /// Whether so many Up votes refute it.
+    /// Whether this many Up votes make the quorum unreachable.
     #[must_use]
     pub const fn is_refuted(self, up: u8) -> bool {
         up >= self.refuting()

@@ -1,7 +1,7 @@
-//! What may be shown of what users gave us: URLs without credentials, headers without secrets.
+//! Redaction of credentials in URLs, headers and other user input.
 //!
-//! Outside the agent a target is only shown redacted: no user info, query values `…`. A
-//! [`Secret`] prints as `…` wherever it is printed by accident; getting at it takes a word.
+//! Outside the agent, targets are always displayed without user info and query values. A [`Secret`]
+//! prints as `…`, and reading it requires a call to `expose`.
 
 use std::fmt;
 
@@ -14,24 +14,22 @@ mod unescape;
 pub use echo::SentSecrets;
 pub use tokens::{contains_token, mask_tokens, reject_token};
 
-/// A text that is never printed: passwords, tokens, header values that are credentials.
+/// A string that is never printed, such as a password, token or credential header.
 #[derive(Clone, Default, Eq, Hash, PartialEq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Wraps a text.
     #[must_use]
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text itself, for the request, the wire to an agent, or sealing.
+    /// The plaintext, for use in a request, transmission to an agent, or encryption.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Whether there is nothing to hide.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -69,14 +67,14 @@ const SECRET_HEADER_WORDS: [&str; 9] = [
     "session",
 ];
 
-/// Whether a header's value looks like a credential by the header's name.
+/// Whether a header's name suggests that its value is a credential.
 #[must_use]
 pub fn is_secret_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name.ends_with("-key") || SECRET_HEADER_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// A URL as it may be shown: no user info, query values `…`, no fragment.
+/// Redacts a URL: removes the user info and fragment, and replaces query values with `…`.
 #[must_use]
 pub fn url(url: &Url) -> String {
     let mut shown = format!("{}://{}", url.scheme(), host_and_port(url));
@@ -88,7 +86,7 @@ pub fn url(url: &Url) -> String {
     shown
 }
 
-/// A URL without user info as it may be shown: query values are `…`.
+/// Replaces the query values with `…` in a URL that has no user info.
 #[must_use]
 pub fn url_query(url: &str) -> String {
     let Some((base, query)) = url.split_once('?') else {
@@ -99,11 +97,10 @@ pub fn url_query(url: &str) -> String {
     shown
 }
 
-/// A text that should have been a URL, as an error may show it: cut, without what could be
-/// credentials.
+/// Redacts and truncates a malformed URL for an error message.
 #[must_use]
 pub fn url_like(text: &str) -> String {
-    /// Longest text that an error repeats.
+    /// The maximum number of characters that an error quotes.
     const SHOWN_MAX: usize = 100;
     if contains_token(text) {
         return "…".to_owned();
@@ -145,8 +142,8 @@ fn host_and_port(url: &Url) -> String {
 }
 
 fn push_query(shown: &mut String, query: &str) {
-    for (place, pair) in query.split('&').enumerate() {
-        if place > 0 {
+    for (index, pair) in query.split('&').enumerate() {
+        if index > 0 {
             shown.push('&');
         }
         match pair.split_once('=') {

@@ -36,9 +36,7 @@ const DEPENDENTS_NAMED_MAX: usize = 10;
 pub enum Edit {
     /// A monitor or heartbeat is renamed.
     Rename {
-        /// The previous name.
         from: Name,
-        /// The new name.
         to: Name,
     },
     /// Monitors and heartbeats are removed.

@@ -1,4 +1,4 @@
-//! Results: what one check of one agent saw, and the key under which it is stored once.
+//! Check results, and the key that deduplicates them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use crate::outcome::Outcome;
 use crate::time::Time;
 use crate::trace::CheckTrace;
 
-/// Which run of a monitor on an agent a result belongs to. With monitor and agent it is the
-/// result's natural key: storing it twice is harmless.
+/// Identifies one execution of a check. Together with the monitor and agent, it forms the result's
+/// natural key, which makes storing a result idempotent.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Run {
-    /// A planned run: the slot's time.
+    /// A scheduled check, identified by its scheduled time.
     Slot(Time),
-    /// A run that a `CheckNow` asked for: its nonce and the run's number from 0.
+    /// An on-demand check that a `CheckNow` requested.
     Asked {
         /// The nonce of the `CheckNow`.
         nonce: u64,
-        /// Which of its runs, from 0.
+        /// The zero-based index within the request.
         n: u32,
     },
 }
@@ -35,14 +35,14 @@ pub struct Phases {
     pub connect: Option<Duration>,
     /// TLS handshake.
     pub tls: Option<Duration>,
-    /// Request sent → first byte of the answer.
+    /// Request sent → first byte of the response.
     pub first_byte: Option<Duration>,
     /// First byte → end of the body that was read.
     pub transfer: Option<Duration>,
 }
 
-/// What a check saw beside its outcome; kept with failures, shown by `incident why` and
-/// `monitor results`. Carries no secret: URLs are redacted, bodies are excerpts.
+/// Diagnostic details of a check, stored with failures and shown by `incident why` and `monitor
+/// results`. Contains no secrets: URLs are redacted and bodies are excerpts.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Observation {
     /// The HTTP status of the last hop.
@@ -51,41 +51,37 @@ pub struct Observation {
     pub address: String,
     /// Up to [`EXCERPT_MAX`] bytes of the body of a failed check.
     pub body_excerpt: String,
-    /// Each assertion as judged: `json $.status == "ok": failed, was "degraded"`.
+    /// The result of each assertion: `json $.status == "ok": failed, was "degraded"`.
     pub assertions: Vec<String>,
-    /// Redirected to, redacted, in order.
+    /// The redacted redirect URLs, in order.
     pub redirects: Vec<String>,
-    /// The end of the certificate's validity.
+    /// When the certificate expires.
     pub certificate_not_after: Option<Time>,
-    /// What would help, such as the JSON assertion in place of a spaced keyword. Empty without one.
+    /// A suggested fix, such as a JSON assertion instead of a whitespace-sensitive keyword. May be
+    /// empty.
     pub hint: String,
 }
 
 /// Longest excerpt of a body that is kept, in bytes.
 pub const EXCERPT_MAX: usize = 1024;
 
-/// What one check of one agent saw.
+/// The result of one check by one agent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CheckResult {
-    /// The monitor that was checked.
     pub monitor: MonitorId,
-    /// The agent that checked.
     pub agent: AgentId,
-    /// Which run it was.
     pub run: Run,
-    /// The meaning under which the check was made.
+    /// The check hash of the configuration that was used.
     pub meaning: Meaning,
-    /// When it started, by the coordinator's clock once received there.
+    /// The start time. The coordinator converts it to its own clock on receipt.
     pub started: Time,
-    /// From start to end.
+    /// The total duration.
     pub took: Duration,
-    /// How late it started after its slot.
+    /// The delay between the scheduled time and the start.
     pub lateness: Duration,
-    /// What it saw.
     pub outcome: Outcome,
-    /// Where the time went.
     pub phases: Phases,
-    /// What else it saw; present for everything but a plain `Up`.
+    /// Present for every outcome except a plain `Up`.
     pub observation: Option<Box<Observation>>,
     /// The earliest expiry among the accepted certificates, or that of the registration in a domain
     /// check. It is evaluated when the result arrives, and is not stored.

@@ -1,18 +1,18 @@
-//! Single values as people and templates write them: `True`, `yes`, `"3"`, `Critical`.
+//! Lenient parsing of booleans, integers and keywords: `True`, `yes`, `"3"`, `Critical`.
 //!
-//! Helm, Ansible and Jinja put quotes around numbers and write truths in the way of their own language; a
-//! value whose meaning is plain is taken. Flags, YAML keys and the daemons' settings read alike by
-//! these functions. Durations are [`crate::duration`]'s.
+//! Helm, Ansible and Jinja quote numbers and have their own spellings of booleans, so any
+//! unambiguous value is accepted. Flags, YAML keys and daemon settings all use these functions. For
+//! durations, see [`crate::duration`].
 
-/// A text that is no truth.
+/// An invalid boolean.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use true or false")]
 pub struct InvalidTruth;
 
-/// Reads a truth: the words of YAML 1.1, and `1` and `0`, in any case.
+/// Parses a boolean: the YAML 1.1 spellings, `1` or `0`, ignoring case.
 ///
 /// # Errors
-/// The text is none of them.
+/// The text is not a boolean.
 pub fn truth(text: &str) -> Result<bool, InvalidTruth> {
     const WORDS: [(&str, bool); 12] = [
         ("true", true),
@@ -35,7 +35,7 @@ pub fn truth(text: &str) -> Result<bool, InvalidTruth> {
     word.map(|(_, truth)| *truth).ok_or(InvalidTruth)
 }
 
-/// Reads a whole number; `3.0`, as templates write numbers that went through a float, is one.
+/// Parses an integer. Also accepts `3.0`, which templates produce from floats.
 #[must_use]
 pub fn count(text: &str) -> Option<u32> {
     let text = text.trim();
@@ -46,7 +46,7 @@ pub fn count(text: &str) -> Option<u32> {
     whole.parse().ok()
 }
 
-/// The one of these words that is meant, in any case.
+/// Finds `text` in `words`, ignoring case.
 #[must_use]
 pub fn word<'a>(text: &str, words: &[&'a str]) -> Option<&'a str> {
     let text = text.trim();

@@ -1,22 +1,23 @@
-//! The names and addresses in the certificate that a coordinator signs for itself.
+//! Chooses the subject alternative names of the coordinator's self-issued certificate.
 //!
-//! Agents and command lines take a coordinator only by a name in its certificate. So it has all by which
-//! this machine can be reached as far as that can be seen here. What lies in front of it (NAT, the host
-//! of a container, a load balancer) cannot be seen: the operator names it.
+//! Clients verify the hostname, so the certificate lists all locally discoverable names and
+//! addresses. The operator must configure those of NAT gateways, container hosts and load
+//! balancers.
 
 use std::net::{IpAddr, Ipv6Addr};
 
 use url::Host;
 
-/// Most names in a certificate: it is sent with every handshake, and has its place in one message.
+/// The maximum number of names. The certificate is sent in every handshake and must fit into one
+/// message.
 pub const NAMES_MAX: usize = 100;
-/// Most names that the operator may give; the rest is this machine's.
+/// The maximum number of configured names. The rest is reserved for discovered ones.
 pub const GIVEN_MAX: usize = 50;
 /// Longest name, and longest label in it (RFC 1035).
 const NAME_LEN_MAX: usize = 253;
 const LABEL_LEN_MAX: usize = 63;
 
-/// Why a text cannot be a name in a certificate.
+/// Why a name is invalid in a certificate.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     /// A URL, or a host with its port.
@@ -25,7 +26,7 @@ pub enum InvalidName {
     /// `0.0.0.0` or `::`.
     #[error("is a listen address that clients cannot connect to")]
     Unspecified,
-    /// A wildcard for less than the names below a domain.
+    /// A wildcard that is not of the form `*.example.org`.
     #[error("is too broad a wildcard")]
     Wildcard,
     /// Anything else.
@@ -34,7 +35,7 @@ pub enum InvalidName {
 }
 
 impl InvalidName {
-    /// What to write instead.
+    /// The suggested fix.
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {
@@ -48,11 +49,11 @@ impl InvalidName {
     }
 }
 
-/// A name or address as certificates have it: lower case, Punycode, addresses without brackets, zone
-/// or needless zeros.
+/// Normalizes a name to lowercase Punycode, or an address to its form without brackets, zone or
+/// redundant zeros.
 ///
 /// # Errors
-/// No client would take a certificate for it.
+/// The name is not valid in a certificate.
 pub fn canonical(text: &str) -> Result<String, InvalidName> {
     let text = text.trim();
     let bare = text.strip_prefix('[').and_then(|t| t.strip_suffix(']'));
@@ -83,7 +84,7 @@ pub fn canonical(text: &str) -> Result<String, InvalidName> {
     Ok(format!("{wildcard}{host}"))
 }
 
-/// An address; a zone says by which of this machine's interfaces, which is nobody else's business.
+/// Parses an IP address and drops its IPv6 zone, which has only local meaning.
 fn address(text: &str) -> Option<IpAddr> {
     if let Some((address, _zone)) = text.split_once('%') {
         return address.parse::<Ipv6Addr>().ok().map(IpAddr::V6);
@@ -93,8 +94,8 @@ fn address(text: &str) -> Option<IpAddr> {
         .map(|address: IpAddr| address.to_canonical())
 }
 
-/// Whether a text is a host name in ASCII, with underscores as some machines have them. TLS clients
-/// may refuse a certificate whole that has another name in it.
+/// Whether `name` is an ASCII hostname. Underscores are allowed, because some machines have them.
+/// One invalid name can make TLS clients reject the entire certificate.
 #[must_use]
 pub fn is_host_name(name: &str) -> bool {
     let is_label = |label: &str| {
@@ -111,12 +112,12 @@ pub fn is_host_name(name: &str) -> bool {
         && !last.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// What is known of the ways to a coordinator.
+/// The candidate names and addresses of a coordinator.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// What the operator named.
+    /// The names that the operator configured.
     pub given: Vec<String>,
-    /// The host of the address for people.
+    /// The host of the public URL.
     pub public_host: Option<String>,
     /// This machine's host names.
     pub host_names: Vec<String>,
@@ -127,14 +128,14 @@ pub struct Known {
 /// The names for a certificate.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ServerNames {
-    /// Each once, in an order that depends on nothing but what they are.
+    /// Sorted and deduplicated.
     pub names: Vec<String>,
-    /// How many did not fit.
+    /// The number of names omitted because of the limit.
     pub left_out: usize,
 }
 
-/// Chooses the names for a certificate. Where there are too many, addresses are left out first, and
-/// among them those that are good on one link only.
+/// Chooses the names for a certificate. Above the limit, link-local addresses are omitted first,
+/// then other addresses.
 #[must_use]
 pub fn choose(known: &Known) -> ServerNames {
     let is_of_link = |address: &IpAddr| match address {
@@ -143,8 +144,8 @@ pub fn choose(known: &Known) -> ServerNames {
     };
     let mut addresses = known.addresses.clone();
     addresses.sort_by_key(|address| (is_of_link(address), *address));
-    let own = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
-    let all = own
+    let loopback = ["localhost", "127.0.0.1", "::1"].map(str::to_owned);
+    let all = loopback
         .into_iter()
         .chain(known.given.iter().cloned())
         .chain(known.public_host.clone())
@@ -152,7 +153,7 @@ pub fn choose(known: &Known) -> ServerNames {
         .chain(addresses.iter().map(IpAddr::to_string));
     let mut names: Vec<String> = Vec::new();
     let mut left_out = Vec::new();
-    // What the machine says of itself may be no name: it is as good as not said.
+    // Discovered names may be invalid, and are then ignored.
     for name in all.filter_map(|name| canonical(&name).ok()) {
         if names.contains(&name) || left_out.contains(&name) {
             continue;
@@ -170,8 +171,8 @@ pub fn choose(known: &Known) -> ServerNames {
     }
 }
 
-/// Further names of a machine that is known by one of `own`, from its table of hosts (`/etc/hosts`):
-/// often the full one.
+/// The aliases of the hostnames in `own`, from the contents of `/etc/hosts`. They often include the
+/// fully qualified name.
 #[must_use]
 pub fn aliases(hosts: &str, own: &[String]) -> Vec<String> {
     let mut aliases = Vec::new();

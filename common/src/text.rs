@@ -1,25 +1,23 @@
-//! Text of files as editors, shells and spreadsheets save it.
+//! Decodes text files as editors, shells and spreadsheets save them, and detects confusable
+//! characters.
 //!
-//! | what a file begins with                       | how it is read                          |
-//! |-----------------------------------------------|-----------------------------------------|
-//! | a byte order mark of UTF-8, UTF-16LE, UTF-16BE | by that, without the mark               |
-//! | a NUL beside another character                | as UTF-16 without a mark (YAML 1.2, 5.2) |
-//! | anything else                                 | as UTF-8                                |
+//! | Start of the file | Encoding |
+//! |---|---|
+//! | A UTF-8, UTF-16LE or UTF-16BE byte order mark (BOM) | As indicated, with the BOM removed |
+//! | A NUL next to another character | UTF-16 without a BOM (YAML 1.2, 5.2) |
+//! | Anything else | UTF-8 |
 //!
-//! Text in a legacy code page is refused, not guessed: the same byte is `ä` in one and `ń` in another.
-//!
-//! Line ends stay as they are. What a text means is its reader's; [`value`] takes a file that holds
-//! one value, such as a token.
+//! Legacy code pages are rejected rather than guessed: the same byte is `ä` in one and `ń` in
+//! another. Line endings are preserved. [`value`] extracts a single value, such as a token.
 
 use std::borrow::Cow;
 
-/// A byte order mark as a character.
 const MARK: char = '\u{feff}';
 
-/// Bytes that are no text. Neither message repeats any of them: they may be a secret.
+/// A decoding error. Messages never quote the input, which may be a secret.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidText {
-    /// No UTF-8: most often Windows-1252 or Latin-1.
+    /// Invalid UTF-8, most often Windows-1252 or Latin-1.
     #[error(
         "is not valid UTF-8 (line {line}, column {column} looks like Windows-1252 or Latin-1); \
          save it as UTF-8"
@@ -30,13 +28,13 @@ pub enum InvalidText {
         /// From 1, in characters.
         column: usize,
     },
-    /// UTF-16 with half a character.
+    /// Truncated UTF-16, or an unpaired surrogate.
     #[error("contains invalid UTF-16 on line {line}; save it as UTF-8")]
     Utf16 {
         /// From 1.
         line: usize,
     },
-    /// A NUL, which no text has: a crash may leave a file full of them.
+    /// A NUL byte. A crash can leave a file full of them.
     #[error("is corrupt or binary (line {line} contains a NUL byte)")]
     Binary {
         /// From 1.
@@ -45,7 +43,7 @@ pub enum InvalidText {
 }
 
 impl InvalidText {
-    /// Where it is: line and column, from 1.
+    /// The one-based line and column.
     #[must_use]
     pub const fn place(self) -> (usize, usize) {
         match self {
@@ -55,10 +53,10 @@ impl InvalidText {
     }
 }
 
-/// The text of a file.
+/// Decodes the contents of a file.
 ///
 /// # Errors
-/// The bytes are in no encoding that can be told for sure, or damaged.
+/// The encoding is unsupported, or the file is corrupt.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, InvalidText> {
     let text = match bytes {
         [0xef, 0xbb, 0xbf, rest @ ..] => utf8(rest)?,
@@ -110,15 +108,15 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, InvalidText> 
     }
 }
 
-/// The line in which what follows `before` stands.
+/// The one-based line number at the end of `before`.
 fn line_of(before: &str) -> usize {
     before.matches('\n').count() + 1
 }
 
-/// Why a text holds no single value.
+/// Why a text is not a single value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidValue {
-    /// Nothing but blanks.
+    /// Empty or only whitespace.
     #[error("is empty")]
     Empty,
     /// More than one line.
@@ -126,19 +124,19 @@ pub enum InvalidValue {
     Lines,
 }
 
-/// The one value, such as a token or a URL, that a file or a variable holds: without the blanks,
-/// line ends and quotes around it. `docker --env-file` keeps the quotes of its file, and editors end the last line.
+/// Extracts a single value, such as a token or URL, from a file or variable. Strips surrounding
+/// whitespace and quotes, because editors add a final newline and `docker --env-file` keeps quotes.
 ///
 /// # Errors
-/// There is none, or more than one line.
+/// The value is empty or has several lines.
 pub fn value(text: &str) -> Result<&str, InvalidValue> {
     line(unquoted(trimmed(text)))
 }
 
-/// As [`value`], for what may have quotes of its own.
+/// Like [`value`], but keeps quotes.
 ///
 /// # Errors
-/// There is none, or more than one line.
+/// The value is empty or has several lines.
 pub fn line(text: &str) -> Result<&str, InvalidValue> {
     match trimmed(text) {
         "" => Err(InvalidValue::Empty),
@@ -157,14 +155,13 @@ fn unquoted(text: &str) -> &str {
     QUOTES.into_iter().find_map(inside).map_or(text, trimmed)
 }
 
-/// A character that is easily taken for another, or not seen at all.
+/// A confusable or invisible character.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Lookalike {
-    /// The character.
     pub character: char,
-    /// What it is: `a no-break space`.
+    /// A description, such as `a no-break space`.
     pub name: &'static str,
-    /// What was meant, as far as that is plain.
+    /// The ASCII replacement, if there is an obvious one.
     pub meant: Option<char>,
 }
 
@@ -175,7 +172,7 @@ impl std::fmt::Display for Lookalike {
 }
 
 impl Lookalike {
-    /// What this character is, if it is one of them.
+    /// Returns `None` for an ordinary character.
     #[must_use]
     pub fn of(character: char) -> Option<Self> {
         let (name, meant) = match character {
@@ -199,7 +196,7 @@ impl Lookalike {
             '“' | '”' | '„' | '‟' | '″' => ("a typographic quote", Some('"')),
             '‘' | '’' | '‚' | '‛' | '′' => ("a typographic quote", Some('\'')),
             '\u{2010}'..='\u{2015}' | '\u{2212}' => ("a typographic dash", Some('-')),
-            // Input methods for Chinese and Japanese write ASCII in the width of their own characters.
+            // Chinese and Japanese input methods produce full-width forms of ASCII.
             '\u{ff01}'..='\u{ff5e}' => {
                 let plain = u32::from(character) - 0xff01 + u32::from('!');
                 ("a full-width character", char::from_u32(plain))
@@ -213,22 +210,22 @@ impl Lookalike {
         })
     }
 
-    /// The first of a text, and its place in characters from 0.
+    /// The first lookalike in `text`, with its zero-based character index.
     #[must_use]
     pub fn first(text: &str) -> Option<(usize, Self)> {
         let mut characters = text.chars().enumerate();
         characters.find_map(|(at, c)| Some((at, Self::of(c)?)))
     }
 
-    /// The first of a text that is not seen: what prints like an ordinary character may be meant. A joiner
-    /// behind a letter of a script that needs it is spelling.
+    /// The first invisible lookalike. Visible ones may be intentional, and so may a joiner after a
+    /// non-ASCII character, which some scripts require.
     #[must_use]
     pub fn first_unseen(text: &str) -> Option<(usize, Self)> {
         let mut before = ' ';
         for (at, c) in text.chars().enumerate() {
             let joins = matches!(c, '\u{200c}' | '\u{200d}') && !before.is_ascii();
-            let unseen = |one: &Self| one.meant.is_none_or(char::is_whitespace);
-            if let Some(found) = Self::of(c).filter(unseen).filter(|_| !joins) {
+            let is_invisible = |lookalike: &Self| lookalike.meant.is_none_or(char::is_whitespace);
+            if let Some(found) = Self::of(c).filter(is_invisible).filter(|_| !joins) {
                 return Some((at, found));
             }
             before = c;
@@ -236,7 +233,7 @@ impl Lookalike {
         None
     }
 
-    /// What to do about it.
+    /// The suggested fix.
     #[must_use]
     pub fn remedy(self) -> String {
         match self.meant {
@@ -248,8 +245,8 @@ impl Lookalike {
     }
 }
 
-/// Whether a character only came along when a text was copied: a blank of any sort, a line break,
-/// a quote, or what is no text at all.
+/// Whether a character is a likely copy-and-paste artifact: whitespace, a quote, or a control or
+/// invisible character.
 #[must_use]
 pub fn is_pasted(c: char) -> bool {
     const QUOTES: &str = "\"'`´‘’“”„«»";
@@ -324,7 +321,7 @@ mod tests {
     #[test]
     fn lookalikes_are_named_with_what_was_meant() {
         let said = |text: &str| {
-            Lookalike::first(text).map(|(at, one)| format!("{at}: {one}, {}", one.remedy()))
+            Lookalike::first(text).map(|(at, lookalike)| format!("{at}: {lookalike}, {}", lookalike.remedy()))
         };
         let is = |text: &str, expected: &str| assert_eq!(said(text).as_deref(), Some(expected));
         is(

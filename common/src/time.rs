@@ -1,7 +1,6 @@
-//! Points in time, as the coordinator or an agent knows them.
+//! UTC timestamps with millisecond precision.
 //!
-//! Milliseconds since the Unix epoch, UTC. Time always comes in as an argument: nothing in this
-//! crate reads a clock.
+//! The current time is always passed as an argument: nothing in this crate reads a clock.
 
 use std::fmt;
 use std::num::NonZeroU64;
@@ -17,9 +16,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Time(NonZeroU64);
 
 impl Time {
-    /// The Unix epoch; earlier than anything that a monitor can see.
+    /// The Unix epoch. Serves as a sentinel before all real timestamps.
     pub const EPOCH: Self = Self::from_millis(0);
-    /// Later than anything that a monitor can see.
+    /// A sentinel after all real timestamps.
     pub const FAR_FUTURE: Self = Self::from_millis(i64::MAX);
 
     /// From milliseconds since the Unix epoch.
@@ -44,23 +43,23 @@ impl Time {
         i64::MIN.wrapping_add_unsigned(self.0.get())
     }
 
-    /// How long after `earlier` this is; zero when it is not after it.
+    /// The time elapsed since `earlier`, saturating at zero.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         let millis = self.as_millis().saturating_sub(earlier.as_millis());
         Duration::from_millis(u64::try_from(millis).unwrap_or(0))
     }
 
-    /// The last multiple of a step since the Unix epoch that is not after this: the begin of its hour or
-    /// day, in UTC.
+    /// Rounds down to a multiple of `step` since the Unix epoch, such as the start of the UTC hour
+    /// or day.
     #[must_use]
     pub fn floor(self, step: Duration) -> Self {
         let step = i64::try_from(step.as_millis()).unwrap_or(i64::MAX).max(1);
         Self::from_millis(self.as_millis().div_euclid(step).saturating_mul(step))
     }
 
-    /// This moment by a clock that was since set forward by so many milliseconds (back, where
-    /// negative). [`Self::EPOCH`] and [`Self::FAR_FUTURE`] are no moments and stay.
+    /// Shifts the time, for example after a clock step (backward if negative). The sentinels
+    /// [`Self::EPOCH`] and [`Self::FAR_FUTURE`] are unchanged.
     #[must_use]
     pub const fn moved(self, by_millis: i64) -> Self {
         match self {
@@ -84,17 +83,17 @@ impl Time {
         self.to_rfc3339().chars().take(10).collect()
     }
 
-    /// Reads RFC 3339; finer than a millisecond is cut off.
+    /// Parses RFC 3339, truncating to milliseconds.
     ///
     /// # Errors
-    /// The text is not a time of RFC 3339.
+    /// The timestamp is invalid.
     pub fn parse_rfc3339(text: &str) -> Result<Self, InvalidTime> {
         let at: jiff::Timestamp = text.parse().map_err(|_| InvalidTime(text.to_owned()))?;
         Ok(Self::from_millis(at.as_millisecond()))
     }
 }
 
-/// A text that is not a time of RFC 3339.
+/// An invalid RFC 3339 timestamp.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid timestamp; use the format 2026-03-01T10:02:03Z")]
 pub struct InvalidTime(String);
@@ -150,7 +149,7 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
-/// What a `Retry-After` header asks for: seconds, or a date. `None` for what is neither.
+/// Parses a `Retry-After` header, which contains seconds or a date.
 #[must_use]
 pub fn retry_after(value: &str, now: Time) -> Option<Duration> {
     let value = value.trim();

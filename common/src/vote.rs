@@ -1,4 +1,4 @@
-//! Votes: what agents and regions think of a monitor.
+//! The summaries from which the coordinator restores agents' votes.
 
 use std::time::Duration;
 
@@ -6,22 +6,21 @@ use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::outcome::Outcome;
 
-/// What an agent last knew of a monitor, sent after Welcome and on request. Votes are restored
-/// from these alone; history is never read to decide.
+/// An agent's latest state of one monitor, sent after Welcome and on request. Votes are restored
+/// only from these entries, never from stored results.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SummaryEntry {
-    /// The monitor.
     pub monitor: MonitorId,
-    /// The meaning under which the newest conclusive result was made.
+    /// The check hash of the newest conclusive result.
     pub meaning: Meaning,
     /// The newest conclusive result.
     pub outcome: Outcome,
     /// How long ago that result's check started.
     pub age: Duration,
-    /// How many like results (Down, or not Down) came in a row up to it.
+    /// The length of the current streak of Down, or of non-Down, results.
     pub run_length: u32,
-    /// How long ago the first of them started.
+    /// How long ago the streak started.
     pub run_age: Duration,
-    /// How long ago the last result of the other sort started.
+    /// How long ago the last result before the streak started.
     pub other_age: Option<Duration>,
 }

@@ -1,8 +1,8 @@
-//! Warnings: what people hear of a monitor before it is an outage.
+//! Warnings: notifications without an incident, about slow responses or an expiring certificate or
+//! domain.
 //!
-//! An answer that is too slow and a certificate that ends soon leave votes, status and uptime as they
-//! are. When there is something to warn of is decided by [`crate::decide`], who hears of it by
-//! [`crate::notify::warnings`].
+//! They do not affect votes, status or uptime. [`crate::decide`] raises them, and
+//! [`crate::notify::warnings`] routes them.
 
 use std::time::Duration;
 
@@ -12,52 +12,44 @@ use crate::monitor::Severity;
 use crate::outcome::Reason;
 use crate::time::Time;
 
-/// Something that people hear of before it is an outage.
+/// One event of a warning.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Warning {
-    /// What the messages of one warning have in common.
+    /// Shared by all events of the same warning.
     pub id: WarningId,
-    /// Its number among them, from 1.
+    /// The event's sequence number within the warning, from 1.
     pub seq: u32,
-    /// What it is about.
     pub about: WarningAbout,
-    /// How bad that is.
     pub severity: Severity,
-    /// When it was decided.
     pub at: Time,
-    /// What was seen.
     pub reason: Reason,
     /// Whose certificate expires, unless it is the server certificate of the monitor's own target.
     pub certificate: Option<String>,
-    /// The monitor.
     pub monitor: MonitorFacts,
-    /// The channels that heard of it before: they hear of its end.
+    /// The channels notified earlier, which also receive the resolution.
     pub told: Vec<ChannelId>,
 }
 
-/// What a warning is about.
+/// The type and details of a warning.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WarningAbout {
-    /// Answers are slower than this.
+    /// Responses are slower than the threshold.
     Degraded {
-        /// The threshold.
         threshold: Duration,
     },
-    /// They are no longer.
+    /// Response times are back to normal.
     DegradedCleared {
-        /// For how long they were.
+        /// How long the monitor was degraded.
         lasted: Duration,
     },
-    /// A certificate ends soon.
+    /// A certificate expires soon.
     CertificateExpiring {
-        /// Its end.
         expires_at: Time,
-        /// So long before it the warning was due.
+        /// The threshold that was reached.
         threshold: Duration,
     },
     /// A domain registration expires soon.
     DomainExpiring {
-        /// Its expiration date.
         expires_at: Time,
         /// The threshold that was reached.
         threshold: Duration,
@@ -65,7 +57,7 @@ pub enum WarningAbout {
 }
 
 impl WarningAbout {
-    /// The type of its event, as receivers of webhooks and watchers get it.
+    /// The event type in webhooks and event streams.
     #[must_use]
     pub const fn event_type(&self) -> &'static str {
         match self {
@@ -82,7 +74,7 @@ const DEGRADED_CLEARED: &str = "monitor.degraded_cleared";
 const CERTIFICATE_EXPIRING: &str = "monitor.certificate_expiring";
 const DOMAIN_EXPIRING: &str = "monitor.domain_expiring";
 
-/// Whether nothing follows an event of this type that is about the same warning.
+/// Whether an event of this type is the last of its warning.
 #[must_use]
 pub fn is_last(event_type: &str) -> bool {
     matches!(
@@ -91,45 +83,45 @@ pub fn is_last(event_type: &str) -> bool {
     )
 }
 
-/// What was warned of a monitor, as far as it must last.
+/// The persistent record of the warnings raised for a monitor.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Warned {
-    /// That its answers are slow, until the end of that was told.
+    /// Set until the slow-response warning is cleared.
     pub degraded: Option<DegradedWarning>,
     /// The shortest threshold that was warned of for each expiration date of a certificate or a
     /// domain. Servers behind one name may present different certificates.
     pub certificates: Vec<(Time, Duration)>,
 }
 
-/// That a monitor's answers are slow.
+/// An active warning about slow responses.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DegradedWarning {
-    /// Its id.
     pub id: WarningId,
-    /// How many messages there were.
+    /// The number of events so far.
     pub seq: u32,
-    /// Since when.
     pub since: Time,
-    /// How bad it was at worst.
+    /// The highest severity so far.
     pub severity: Severity,
-    /// Who heard of it.
+    /// The channels that were notified.
     pub told: Vec<ChannelId>,
 }
 
 impl Warned {
-    /// Most certificates of one monitor that are remembered.
+    /// The maximum number of certificates tracked per monitor.
     const CERTIFICATES_MAX: usize = 32;
 
-    /// Whether a threshold of a certificate, or a shorter one, was told.
+    /// Whether a warning was already raised for this expiration date, at this threshold or a
+    /// shorter one.
     #[must_use]
     pub fn has_told(&self, expires_at: Time, threshold: Duration) -> bool {
-        let mut told = self.certificates.iter();
-        told.any(|&(end, shortest)| end == expires_at && shortest <= threshold)
+        let mut warned = self.certificates.iter();
+        warned.any(|&(expiry, shortest)| expiry == expires_at && shortest <= threshold)
     }
 
-    /// Remembers that a threshold was told. Of too many certificates the one that ends first goes.
+    /// Records a warning for a threshold. Above the limit, evicts the certificate that expires
+    /// first.
     pub fn tell(&mut self, expires_at: Time, threshold: Duration) {
-        self.certificates.retain(|&(end, _)| end != expires_at);
+        self.certificates.retain(|&(expiry, _)| expiry != expires_at);
         self.certificates.push((expires_at, threshold));
         self.certificates.sort_unstable();
         if self.certificates.len() > Self::CERTIFICATES_MAX {

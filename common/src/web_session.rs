@@ -1,16 +1,11 @@
-//! WebSessions: browsers that signed in, and the links that let them in once.
+//! Browser sessions, one-time sign-in links, and rate limiting of failed sign-ins.
 //!
-//! | from        | input                            | to                                   |
-//! |-------------|----------------------------------|--------------------------------------|
-//! | —           | a link is made                   | a link, good for [`LINK_FOR`]        |
-//! | a link      | it is followed                   | a session; the link is used for good   |
-//! | a used link | it is followed again             | refused: used                        |
-//! | a session     | a request                        | the session, its idle time begins anew |
-//! | a session     | idle for [`IDLE_FOR`], or older than [`SESSION_FOR`], or signed out | — |
+//! A link is valid for [`LINK_FOR`] and starts one session. A session ends on sign-out, after
+//! [`IDLE_FOR`] without a request, or at the age of [`SESSION_FOR`].
 //!
-//! Both are known by the digest of a secret that only the browser holds. What a session may do, and
-//! whether its token is still good, its owner decides anew at each request. Nothing of it is
-//! stored: after a start everybody signs in again.
+//! Both are keyed by the digest of a secret that only the browser holds. The caller checks the
+//! session's permissions and token on every request. Nothing is persisted, so a restart ends these
+//! sessions.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -20,41 +15,39 @@ use std::time::Duration;
 use crate::id::ProjectId;
 use crate::time::Time;
 
-/// How long a link may be followed.
+/// The lifetime of a sign-in link.
 pub const LINK_FOR: Duration = Duration::from_mins(10);
-/// A session ends when nothing was asked in it for so long.
+/// The idle timeout of a session.
 pub const IDLE_FOR: Duration = Duration::from_hours(7 * 24);
-/// A session ends after this, however busy.
+/// The maximum lifetime of a session.
 pub const SESSION_FOR: Duration = Duration::from_hours(30 * 24);
 /// The maximum number of links. The project with the most links loses its oldest one first.
 pub const LINKS_MAX: usize = 1000;
 /// The maximum number of sessions. The project with the most sessions loses its longest-idle one first.
 pub const SESSIONS_MAX: usize = 10_000;
 
-/// Most sessions of one pass; the one that was idle for longest makes room. So nobody ends the sessions
-/// of others by beginning many.
+/// The maximum number of sessions per token. The token's longest-idle session is evicted, so that
+/// one user cannot evict the sessions of others.
 pub const TOKEN_SESSIONS_MAX: usize = 500;
 
 /// SHA-256 of a link's or a session's secret.
 pub type Digest = [u8; 32];
 
-/// Why a link lets nobody in.
+/// Why a sign-in link was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum LinkRefused {
-    /// Somebody followed it before.
     #[error("this link has already been used")]
     Used,
-    /// It is too old.
     #[error("this link has expired (links are valid for 10 minutes)")]
     Expired,
-    /// There is none like it, or it is so old that it was forgotten.
+    /// The link never existed, or expired and was deleted.
     #[error("this link is not valid")]
     Unknown,
 }
 
 #[derive(Debug)]
 struct Link<P> {
-    /// What it lets do; `None` once it was followed.
+    /// `None` once the link has been used.
     pass: Option<P>,
     project: ProjectId,
     made: Time,
@@ -67,7 +60,7 @@ struct WebSession<P> {
     seen: Time,
 }
 
-/// See the module. `P` is what a session may do.
+/// The in-memory links and sessions. `P` is the access that each grants.
 #[derive(Debug)]
 pub struct WebSessions<P> {
     links: HashMap<Digest, Link<P>>,
@@ -100,26 +93,26 @@ impl<P> WebSessions<P> {
 }
 
 impl<P: Clone + PartialEq> WebSessions<P> {
-    /// Makes a link.
-    pub fn link(&mut self, digest: Digest, pass: P, now: Time) {
-        // Old ones are kept a little longer, so that they can be told from those never made.
+    /// Creates a sign-in link.
+    pub fn link(&mut self, digest: Digest, grant: P, now: Time) {
+        // Keep expired links for a while, to report them as expired rather than unknown.
         self.links
             .retain(|_, link| now.since(link.made) < 2 * LINK_FOR);
         if self.links.len() >= LINKS_MAX {
             evict(&mut self.links, |link| (link.project, link.made));
         }
         let link = Link {
-            project: (self.project_of)(&pass),
-            pass: Some(pass),
+            project: (self.project_of)(&grant),
+            pass: Some(grant),
             made: now,
         };
         self.links.insert(digest, link);
     }
 
-    /// Whether a link would let somebody in; it stays unused.
+    /// Validates a link without consuming it.
     ///
     /// # Errors
-    /// It would not.
+    /// The link is unknown, used or expired.
     pub fn look(&self, link: &Digest, now: Time) -> Result<(), LinkRefused> {
         let link = self.links.get(link).ok_or(LinkRefused::Unknown)?;
         match link.pass {
@@ -129,22 +122,22 @@ impl<P: Clone + PartialEq> WebSessions<P> {
         }
     }
 
-    /// Follows a link, for the first and last time.
+    /// Consumes a link and returns its grant.
     ///
     /// # Errors
-    /// It lets nobody in.
+    /// The link is unknown, used or expired.
     pub fn follow(&mut self, link: &Digest, now: Time) -> Result<P, LinkRefused> {
         self.look(link, now)?;
         let link = self.links.get_mut(link).ok_or(LinkRefused::Unknown)?;
         link.pass.take().ok_or(LinkRefused::Used)
     }
 
-    /// A session begins.
-    pub fn begin(&mut self, digest: Digest, pass: P, now: Time) {
+    /// Starts a session.
+    pub fn begin(&mut self, digest: Digest, grant: P, now: Time) {
         let own = || {
             self.sessions
                 .iter()
-                .filter(|(_, session)| session.pass == pass)
+                .filter(|(_, session)| session.pass == grant)
         };
         if own().count() >= TOKEN_SESSIONS_MAX {
             let idle = own().min_by_key(|(digest, session)| (session.seen, **digest));
@@ -159,12 +152,12 @@ impl<P: Clone + PartialEq> WebSessions<P> {
             let project_of = self.project_of;
             evict(&mut self.sessions, |it| (project_of(&it.pass), it.seen));
         }
-        let (began, seen) = (now, now);
+        let (started_at, last_seen) = (now, now);
         self.sessions
-            .insert(digest, WebSession { pass, began, seen });
+            .insert(digest, WebSession { pass: grant, began: started_at, seen: last_seen });
     }
 
-    /// What a session may do, at a request in it.
+    /// Returns the grant of an active session and resets its idle timer.
     pub fn request(&mut self, digest: &Digest, now: Time) -> Option<P> {
         let session = self.sessions.get_mut(digest)?;
         if !session.is_on(now) {
@@ -175,7 +168,7 @@ impl<P: Clone + PartialEq> WebSessions<P> {
         Some(session.pass.clone())
     }
 
-    /// A session ends: somebody signed out.
+    /// Ends a session on sign-out.
     pub fn end(&mut self, digest: &Digest) {
         self.sessions.remove(digest);
     }
@@ -202,16 +195,16 @@ fn evict<T>(entries: &mut HashMap<Digest, T>, describe: impl Fn(&T) -> (ProjectI
     }
 }
 
-/// Failed attempts that a peer may make at once.
+/// The burst limit of failed attempts per peer.
 pub const ATTEMPTS_MAX: u32 = 10;
-/// How long it takes until a peer may make one more.
+/// The time in which a peer regains one attempt.
 pub const ATTEMPT_EVERY: Duration = Duration::from_secs(6);
-/// Most peers whose attempts are remembered; the one whose last failure is oldest is forgotten.
+/// The maximum number of tracked peers. The one with the oldest last failure is evicted.
 pub const PEERS_MAX: usize = 1000;
 
-/// Failed attempts to sign in, by peer. Secrets have 256 bits, so this guards the coordinator's
-/// time and its log, not the secrets: whoever brings a good one is let in however often others
-/// failed, who may be the same peer behind a proxy.
+/// Failed sign-in attempts by peer. Secrets have 256 bits, so this protects only the coordinator's
+/// CPU time and log. A valid secret is always accepted, because clients behind a proxy share one
+/// address.
 #[derive(Debug, Default)]
 pub struct Attempts {
     failed: HashMap<IpAddr, Failed>,
@@ -224,19 +217,19 @@ struct Failed {
 }
 
 impl Failed {
-    /// As it is now: what lies back is forgiven bit by bit.
+    /// The count decays by one per `ATTEMPT_EVERY`.
     fn now(self, now: Time) -> u32 {
-        let forgiven = now.since(self.at).as_millis() / ATTEMPT_EVERY.as_millis();
+        let decayed = now.since(self.at).as_millis() / ATTEMPT_EVERY.as_millis();
         self.count
-            .saturating_sub(u32::try_from(forgiven).unwrap_or(u32::MAX))
+            .saturating_sub(u32::try_from(decayed).unwrap_or(u32::MAX))
     }
 }
 
 impl Attempts {
-    /// Whether a peer may try.
+    /// Checks a peer's rate limit.
     ///
     /// # Errors
-    /// It may not before this time has passed.
+    /// The peer must wait for the returned duration.
     pub fn may_try(&self, peer: IpAddr, now: Time) -> Result<(), Duration> {
         match self.failed.get(&network(peer)) {
             Some(failed) if failed.now(now) >= ATTEMPTS_MAX => Err(ATTEMPT_EVERY),
@@ -244,7 +237,7 @@ impl Attempts {
         }
     }
 
-    /// A peer tried and failed.
+    /// Records a failed attempt.
     pub fn failed(&mut self, peer: IpAddr, now: Time) {
         let peer = network(peer);
         if self.failed.len() >= PEERS_MAX && !self.failed.contains_key(&peer) {
@@ -259,7 +252,7 @@ impl Attempts {
     }
 }
 
-/// Whoever has an IPv6 address has the 2^64 beside it.
+/// Groups IPv6 addresses by /64, because one client controls the whole prefix.
 fn network(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V4(v4) => IpAddr::V4(v4),
@@ -295,7 +288,7 @@ mod tests {
 
     #[test]
     fn a_project_that_fills_the_limits_evicts_only_its_own_links_and_sessions() {
-        let mut sessions = WebSessions::<(ProjectId, usize)>::by_project(|pass| pass.0);
+        let mut sessions = WebSessions::<(ProjectId, usize)>::by_project(|grant| grant.0);
         let (operator, tenant) = ((ProjectId::DEFAULT, 0), ProjectId::from_bytes([1; 16]));
         sessions.link([255; 32], operator, T);
         sessions.begin([255; 32], operator, T);
@@ -307,10 +300,10 @@ mod tests {
                 sessions.link(digest, (tenant, n), later);
             }
             // `begin` scans all sessions, which would make this loop slow.
-            let (pass, began, seen) = ((tenant, n), later, later);
+            let (grant, started_at, last_seen) = ((tenant, n), later, later);
             sessions
                 .sessions
-                .insert(digest, WebSession { pass, began, seen });
+                .insert(digest, WebSession { pass: grant, began: started_at, seen: last_seen });
         }
         sessions.begin([254; 32], (tenant, SESSIONS_MAX), later);
         assert_eq!(sessions.follow(&[255; 32], later), Ok(operator));

@@ -177,9 +177,9 @@ impl Inner {
         let _connection = self.connections.acquire().await;
         let mut session = self.sessions.open().await?;
         let recipients = std::slice::from_ref(to);
-        let answers = session.send(&self.from.email, recipients, message).await;
+        let replies = session.send(&self.from.email, recipients, message).await;
         session.leave().await;
-        let rejection = answers?.refused.pop();
+        let rejection = replies?.refused.pop();
         rejection.map_or(Ok(()), |(_, failure)| Err(failure))
     }
 

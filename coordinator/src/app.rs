@@ -1,7 +1,8 @@
-//! The coordinator as a whole: its parts in order, up and down.
+//! Wires the coordinator's components together, and starts and stops them in order.
 //!
-//! `process` has what lasts as long as the process, `term` what runs while it leads. `embedded` leads
-//! always; `election` takes turns with other coordinators on PostgreSQL.
+//! `process` holds the components that live as long as the process, and `term` those that run only
+//! on the leader. With `embedded` stores the coordinator is always the leader. On PostgreSQL,
+//! `election` runs the leader election.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -40,25 +41,25 @@ use process::Process;
 
 const PART_FAILED: &str = "a critical component of the coordinator failed";
 
-/// What only `vigilmon up` has.
+/// The settings that only `vigilmon up` uses.
 #[derive(Debug, Default)]
 pub struct Local {
-    /// What the agents in this process may reach.
+    /// The address policy of the agents in this process.
     pub probe_addresses: Option<AddressPolicy>,
-    /// Names of further things that readiness waits for.
+    /// The names of additional components that readiness waits for.
     pub waits_for: Vec<String>,
-    /// Whether the demonstration runs.
+    /// Whether to run the demo.
     pub demo: bool,
 }
 
-/// A running coordinator, whether it leads or stands by.
+/// A running coordinator, either leader or standby.
 pub struct Coordinator {
     process: Arc<Process>,
-    /// The one task that leads or stands by.
+    /// The single task that runs the leader or standby role.
     task: JoinSet<anyhow::Result<()>>,
 }
 
-/// What a coordinator has while it leads.
+/// The state of the current leadership term.
 #[derive(Clone)]
 struct Leading {
     engine: Handle,
@@ -68,10 +69,12 @@ struct Leading {
 }
 
 impl Coordinator {
-    /// Starts it; when this returns, HTTP is served. On PostgreSQL it may still wait for its database.
+    /// Starts a coordinator, and returns once it serves HTTP. On PostgreSQL, it may still be
+    /// waiting for the database.
     ///
     /// # Errors
-    /// A port is in use, the folder will not do, a store is damaged …: the message says what to do.
+    /// A port is in use, the data directory is unusable, a store is corrupt, or similar. The
+    /// message includes the fix.
     pub fn start(
         options: Options,
         local: Local,
@@ -88,7 +91,8 @@ impl Coordinator {
         local: Local,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
-        // Boxed here, it is compiled here: rustc compiles an `async fn` anew in every crate that awaits it.
+        // Boxing compiles the future once. rustc compiles an `async fn` again in every crate that
+        // awaits it.
         Box::pin(async move {
             vigilmon_runtime::tls::install_provider();
             memory::limit_pages_per_thread();
@@ -115,19 +119,20 @@ impl Coordinator {
         })
     }
 
-    /// Waits until it serves or ends; its `context.toml` if it then stands by.
+    /// Waits until the coordinator serves requests or stops. Returns the path of its `context.toml`
+    /// if it is a standby.
     pub async fn standing_by(&self, stop: &CancellationToken) -> Option<PathBuf> {
-        let stands_by = tokio::select! {
-            stands_by = self.process.dispatcher.stands_by() => stands_by,
+        let is_standby = tokio::select! {
+            is_standby = self.process.dispatcher.stands_by() => is_standby,
             () = self.wait(stop) => false,
         };
-        stands_by.then(|| self.process.folder.path().join(context::FILE))
+        is_standby.then(|| self.process.folder.path().join(context::FILE))
     }
 
-    /// Waits until it leads; `None` where it was stopped before.
+    /// Waits until the coordinator becomes the leader. Returns `None` if it is stopped first.
     ///
     /// # Errors
-    /// It ended before, and why.
+    /// The coordinator failed before it became the leader.
     pub async fn once_leading(self, stop: &CancellationToken) -> anyhow::Result<Option<App>> {
         let mut leading = self.process.leading.subscribe();
         let leading = tokio::select! {
@@ -159,7 +164,7 @@ impl Coordinator {
         }))
     }
 
-    /// Asks whether it is alive: a leader's engine must answer.
+    /// Returns a liveness probe. On the leader, it requires a response from the engine.
     pub fn liveness(&self) -> impl Fn() -> BoxFuture<'static, bool> + use<> {
         let leading = self.process.leading.subscribe();
         move || match leading.borrow().clone() {
@@ -168,21 +173,21 @@ impl Coordinator {
         }
     }
 
-    /// Waits until `stop`, or until a part fails that the rest cannot do without.
+    /// Waits until `stop` is cancelled or a critical component fails.
     pub async fn wait(&self, stop: &CancellationToken) {
         stop.run_until_cancelled(self.process.servers.stop_token().cancelled())
             .await;
     }
 
-    /// Takes what may change while it runs: the operator's certificates.
+    /// Reloads the settings that can change at runtime: the operator's TLS certificates.
     pub fn change(&self, options: &Options) {
         self.process.change_certificates(options);
     }
 
-    /// Ends everything in order.
+    /// Shuts down gracefully.
     ///
     /// # Errors
-    /// A critical part had failed, or a store cannot be closed.
+    /// A critical component had failed, or a store cannot be closed.
     pub async fn shut_down(mut self) -> anyhow::Result<()> {
         let Process {
             readiness,
@@ -202,35 +207,36 @@ impl Coordinator {
     }
 }
 
-/// A coordinator that has come to lead. `engine` and `demo` are those of its first term.
+/// A coordinator that has become the leader. `engine` and `demo` belong to its first leadership
+/// term.
 pub struct App {
-    /// The way into the engine.
     pub engine: Handle,
-    /// What is not there yet.
+    /// Tracks the components that are not ready yet.
     pub readiness: Readiness,
-    /// Where HTTP is served.
+    /// The HTTP listen address.
     pub http: SocketAddr,
-    /// Where gRPC is served.
+    /// The gRPC listen address.
     pub grpc: SocketAddr,
-    /// The authority to trust, in PEM form.
+    /// The CA certificate for clients, in PEM format.
     pub ca: String,
-    /// The context file for the command line.
+    /// The context file for the CLI.
     pub context: PathBuf,
-    /// The data folder.
+    /// The data directory.
     pub data: PathBuf,
-    /// The address for people.
+    /// The base URL of links for users.
     pub public_url: Url,
-    /// The demonstration's site, if it runs.
+    /// The demo site, if it is enabled.
     pub demo: Option<Demo>,
     web_sessions: WebSessions,
     coordinator: Coordinator,
 }
 
 impl App {
-    /// Starts a coordinator and waits until it leads.
+    /// Starts a coordinator and waits until it becomes the leader.
     ///
     /// # Errors
-    /// A port is in use, the folder will not do, a store is damaged …: the message says what to do.
+    /// A port is in use, the data directory is unusable, a store is corrupt, or similar. The
+    /// message includes the fix.
     pub fn start(
         options: Options,
         local: Local,
@@ -243,10 +249,10 @@ impl App {
         })
     }
 
-    /// A link that signs in once, as much as the context file's token may do.
+    /// Creates a single-use sign-in link with the permissions of the context file's token.
     ///
     /// # Errors
-    /// The context file cannot be read, or its token is no longer good.
+    /// The context file cannot be read, or its token is revoked or expired.
     pub fn sign_in_link(&self) -> anyhow::Result<String> {
         let token = context::read(&self.context)?.token;
         let token = self.engine.api_token(&token);

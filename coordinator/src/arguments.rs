@@ -1,5 +1,5 @@
-//! What `vigilmon-coordinator` takes on its command line. It stands here, and not beside `main`, so
-//! that its manual page is made from it.
+//! The command line of `vigilmon-coordinator`. It is defined in the library so that the man page
+//! can be generated from it.
 
 use clap::{Parser, Subcommand};
 

@@ -1,7 +1,7 @@
-//! What a channel may be: checked and sealed before it is saved, everything wrong at once.
+//! Validates channel settings and encrypts their secrets, reporting all problems together.
 //!
-//! A refused address is named here as far as the URL shows it; names are judged again, by what
-//! they resolve to, at every connection.
+//! A denied address is rejected here if it is evident from the URL. Host names are checked again
+//! after DNS resolution, on every connection.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -24,13 +24,12 @@ mod seal;
 
 pub(crate) use seal::show_once;
 
-/// Longest URL of a receiver, in bytes.
+/// Maximum length of a channel URL, in bytes.
 const URL_MAX: usize = 2048;
-/// Most receivers of one channel.
+/// Maximum number of recipients per channel.
 const RECEIVERS_MAX: usize = 50;
-/// What a signing secret begins with.
 const SECRET_PREFIX: &str = "whsec_";
-/// How many bytes a signing secret may stand for, by the specification.
+/// Decoded length of a signing secret, per the Standard Webhooks specification.
 const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 /// The fix for a coordinator without an SMTP server.
 pub(crate) const MAIL_REMEDY: &str = "start it with \
@@ -47,23 +46,23 @@ pub(crate) const NO_TEMPLATES: &str = "an untrusted project cannot use templates
 pub(crate) const NO_TEMPLATES_REMEDY: &str =
     "remove the template, or ask an operator to make the project trusted";
 
-/// Checks and seals what users send as channels.
+/// Validates channel settings and encrypts their secrets.
 #[derive(Clone, Debug)]
 pub struct Checker {
-    /// What seals.
+    /// Encrypts the secrets.
     pub key: SecretKey,
-    /// What notifications may reach.
+    /// The addresses to which notifications may be sent.
     pub addresses: AddressPolicy,
-    /// The mail relay, if there is one.
+    /// The SMTP server, if configured.
     pub mail: Option<Smtp>,
 }
 
 impl Checker {
-    /// A receiver's URL as it may be shown, and sealed. The path may be a secret and is not shown.
-    /// `kind` is the channel's: problems name `kind.url`.
+    /// Validates a channel URL, and returns its display form and its ciphertext. The display form
+    /// omits the path, which may be secret. Problems are reported for the field `{kind}.url`.
     ///
     /// # Errors
-    /// It is no http or https URL, too long, or leads to an address that is denied.
+    /// The URL is not HTTP or HTTPS, is too long, or points to a denied address.
     pub fn url(&self, kind: &str, text: &str) -> Result<(String, Sealed), Problems> {
         let field = format!("{kind}.url");
         let mut problems = Problems::none();
@@ -98,34 +97,35 @@ impl Checker {
         problems.or((shown, sealed))
     }
 
-    /// A signing secret, sealed. Without one, a secret is made of `random`, and given in the clear
-    /// to be shown once.
+    /// Encrypts a signing secret. If none is provided, generates one from `random` and also returns
+    /// its plaintext, to be shown once.
     ///
     /// # Errors
-    /// It is not `whsec_` and the base64 of 24 to 64 bytes.
+    /// The secret is not `whsec_` followed by 24 to 64 bytes in base64.
     pub fn webhook_secret(
         &self,
-        given: Option<&str>,
+        provided: Option<&str>,
         random: [u8; 32],
     ) -> Result<(Sealed, Option<String>), Problems> {
-        if let Some(secret) = given {
+        if let Some(secret) = provided {
             check_secret(secret)?;
             return Ok((Sealed(self.key.seal(secret.as_bytes())), None));
         }
-        // Hexadecimal digits are base64 too: 64 of them stand for 48 bytes.
+        // Hex digits are valid base64: 64 of them decode to 48 bytes.
         let digits: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
-        let made = format!("{SECRET_PREFIX}{digits}");
-        Ok((Sealed(self.key.seal(made.as_bytes())), Some(made)))
+        let generated = format!("{SECRET_PREFIX}{digits}");
+        Ok((Sealed(self.key.seal(generated.as_bytes())), Some(generated)))
     }
 
-    /// The receivers of a mail channel, each once.
+    /// Validates and deduplicates the recipients of an email channel.
     ///
     /// # Errors
-    /// One is no mail address, there is none or too many, there is no relay, or it does not take one.
+    /// An address is invalid or unsupported by the SMTP server, there are no or too many
+    /// recipients, or no SMTP server is configured.
     ///
     /// # Panics
-    /// An address is not ASCII before the `@`, and this is not called from a blocking thread of
-    /// tokio's: the relay must be asked.
+    /// If an address has a non-ASCII local part and the caller is not on a tokio blocking thread,
+    /// which the query to the SMTP server requires.
     pub fn email(&self, to: &[String]) -> Result<Vec<String>, Problems> {
         let to = addresses(to);
         let mut problems = Problems::none();
@@ -141,8 +141,8 @@ impl Checker {
             problems.add("email.to", message, format!("specify 1 to {RECEIVERS_MAX}"));
         }
         let mut seen = BTreeSet::new();
-        let mut receivers = Vec::new();
-        let mut takes_utf8 = None;
+        let mut recipients = Vec::new();
+        let mut cached_problem = None;
         for text in &to {
             let Ok(address) = text.parse::<Address>() else {
                 let message = format!("`{text}` is not a valid email address");
@@ -152,16 +152,16 @@ impl Checker {
             };
             if address::needs_utf8(&address::wire_form(&address))
                 && let Some(smtp) = &self.mail
-                && let Some((why, remedy)) = takes_utf8.get_or_insert_with(|| refuses_utf8(smtp))
+                && let Some((reason, remedy)) = cached_problem.get_or_insert_with(|| refuses_utf8(smtp))
             {
-                let message = format!("`{text}` has non-ASCII characters before the @, and {why}");
+                let message = format!("`{text}` has non-ASCII characters before the @, and {reason}");
                 problems.add("email.to", message, *remedy);
             }
             if seen.insert(address::identity(&address)) {
-                receivers.push(text.to_owned());
+                recipients.push(text.to_owned());
             }
         }
-        problems.or(receivers)
+        problems.or(recipients)
     }
 
     fn check_host(&self, url: &Url) -> Result<(), Denied> {
@@ -175,9 +175,9 @@ impl Checker {
     }
 }
 
-/// The name of a channel; `None` with the problem noted.
+/// Parses a channel name, or records a problem and returns `None`.
 pub(crate) fn name(text: &str, problems: &mut Problems) -> Option<Name> {
-    let refused = |error: InvalidName| {
+    let report = |error: InvalidName| {
         let shown: String = text.chars().take(60).collect();
         problems.add(
             "name",
@@ -185,11 +185,11 @@ pub(crate) fn name(text: &str, problems: &mut Problems) -> Option<Name> {
             error.to_string(),
         );
     };
-    Name::parse(text).map_err(refused).ok()
+    Name::parse(text).map_err(report).ok()
 }
 
-/// Why an address that is not ASCII before the `@` cannot be used, and what to do about that. Asks the
-/// relay, and waits for its answer.
+/// The reason and remedy if a non-ASCII local part cannot be used. Blocks on a query to the SMTP
+/// server.
 fn refuses_utf8(smtp: &Smtp) -> Option<(String, &'static str)> {
     match Handle::current().block_on(smtp.takes_utf8()) {
         Ok(true) => None,
@@ -197,14 +197,15 @@ fn refuses_utf8(smtp: &Smtp) -> Option<(String, &'static str)> {
             "the SMTP server does not support SMTPUTF8".to_owned(),
             "use an ASCII address for the same mailbox",
         )),
-        Err(why) => Some((
-            format!("the SMTP server could not be checked for SMTPUTF8 support: {why}"),
+        Err(reason) => Some((
+            format!("the SMTP server could not be checked for SMTPUTF8 support: {reason}"),
             "fix the SMTP connection, which all email requires, and verify it with `vigilmon doctor`",
         )),
     }
 }
 
-/// Whether a text begins with a host where a URL has its scheme: `example.com/x`, `localhost:9000`.
+/// Whether `text` starts with a host instead of a scheme, as in `example.com/x` or
+/// `localhost:9000`.
 fn lacks_scheme(text: &str) -> bool {
     let url = Url::parse(&format!("https://{text}"));
     let host = url.as_ref().ok().and_then(Url::host_str);
@@ -219,8 +220,8 @@ fn is_localhost(name: &str) -> bool {
 fn check_secret(secret: &str) -> Result<(), Problems> {
     let encoded = secret.strip_prefix(SECRET_PREFIX);
     let length = encoded.map(|text| text.trim_end_matches('=').len() * 3 / 4);
-    let fits = length.is_some_and(|bytes| SECRET_BYTES.contains(&bytes));
-    if fits && Webhook::new(secret).is_ok() {
+    let has_valid_length = length.is_some_and(|bytes| SECRET_BYTES.contains(&bytes));
+    if has_valid_length && Webhook::new(secret).is_ok() {
         return Ok(());
     }
     let mut problems = Problems::none();
@@ -232,7 +233,7 @@ fn check_secret(secret: &str) -> Result<(), Problems> {
     Err(problems)
 }
 
-/// Scheme, host and port; of the path only that there is one.
+/// The URL's origin, with `…` in place of any path or query.
 fn shown(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     let port = url

@@ -1,5 +1,5 @@
-//! `DATA/context.toml`: how the command line reaches this coordinator. Written at the first start
-//! and kept; its token stays valid over restarts.
+//! Reads and writes `DATA/context.toml`, with which the CLI connects to this coordinator. The file
+//! is created at the first start, and its token stays valid across restarts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,26 +10,25 @@ use vigilmon_runtime::files;
 
 use crate::engine::{Actor, Handle, NewApiToken};
 
-/// The file's name within the data folder.
+/// The name of the context file in the data directory.
 pub const FILE: &str = "context.toml";
-/// Beside it: the tokens of the agents of `vigilmon up`, by region.
+/// The file in the data directory with the agent tokens of `vigilmon up`, by region.
 pub const AGENTS_FILE: &str = "agents.toml";
 
-/// What the command line needs.
+/// The CLI's connection settings.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Context {
-    /// Where the coordinator's gRPC is.
+    /// The coordinator's gRPC URL.
     pub endpoint: String,
-    /// The authority to trust.
+    /// The CA certificate to trust.
     pub ca_file: PathBuf,
-    /// What opens the door.
+    /// The API token.
     pub token: String,
-    /// The project that is meant.
+    /// The selected project.
     pub project: String,
 }
 
-/// Writes the file at the first start; later only what changed: where gRPC listens now, or a new
-/// token in place of one that is good no more.
+/// Creates the context file, or updates it if the endpoint changed or its token is no longer valid.
 ///
 /// # Errors
 /// The file cannot be written, or the engine is stopping.
@@ -38,7 +37,7 @@ pub async fn keep(data: &Path, endpoint: String, engine: &Handle) -> anyhow::Res
     Ok(data.join(FILE))
 }
 
-/// The token of the file while it is good, else a new one.
+/// Returns the file's token if it is valid, and otherwise creates one.
 pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String> {
     match read(&data.join(FILE)) {
         Ok(former) if engine.api_token(&former.token).is_some() => Ok(former.token),
@@ -72,7 +71,7 @@ fn unused_label(engine: &Handle) -> String {
     label
 }
 
-/// Writes the file unless it says the same; `keys` is the folder of the authority.
+/// Writes the file unless it is up to date. `keys` is the directory of the CA certificate.
 pub(crate) fn write(data: &Path, endpoint: String, keys: &Path, token: &str) -> anyhow::Result<()> {
     let path = data.join(FILE);
     let former = read(&path).ok();
@@ -93,20 +92,20 @@ pub(crate) fn write(data: &Path, endpoint: String, keys: &Path, token: &str) -> 
     Ok(())
 }
 
-/// Reads the file.
+/// Reads a context file.
 ///
 /// # Errors
-/// It is not there, or damaged.
+/// The file is unreadable or corrupt.
 pub fn read(path: &Path) -> anyhow::Result<Context> {
     let text = fs::read_to_string(path);
     let text = text.with_context(|| format!("cannot read {}", path.display()))?;
     toml::from_str(&text).with_context(|| format!("{} is corrupt", path.display()))
 }
 
-/// Writes a file for this user alone (0600), whole or not at all.
+/// Atomically writes a file with mode 0600.
 ///
 /// # Errors
-/// It cannot be written.
+/// The file cannot be written.
 pub fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     files::replace(path, text.as_bytes(), 0o600)
 }

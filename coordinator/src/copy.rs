@@ -1,7 +1,7 @@
-//! `vigilmon-coordinator copy`: moves state and history into PostgreSQL or out of it, while nothing runs.
+//! `vigilmon-coordinator copy`: offline migration of state and history to or from PostgreSQL.
 //!
-//! The copy holds the database's lease as a leader would. Only when both sides have the same digest is the
-//! source marked, and then the target opened: at no moment can coordinators start on both.
+//! The copy holds the database lease, like a leader. Once both digests match, it marks the source
+//! as moved and only then opens the destination, so that coordinators can never start on both.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ use crate::store::copy::{Contents, CopyError};
 use crate::store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
 use crate::store::{self, DataDir, backup};
 
-/// Files beside the keys that keep the command line and the agents of `vigilmon up` who they are.
+/// Copied with the keys, so that the CLI and the agents of `vigilmon up` keep their identities.
 const TOKEN_FILES: [&str; 2] = [context::FILE, context::AGENTS_FILE];
 
 #[derive(Args, Debug)]
@@ -38,7 +38,7 @@ pub struct CopyArgs {
     keys: Option<PathBuf>,
 }
 
-/// A copy whose arguments were checked.
+/// The validated arguments of a copy.
 pub(crate) struct Plan {
     folder: PathBuf,
     database: DatabaseUrl,
@@ -62,7 +62,7 @@ impl CopyArgs {
                 "specify one data directory and one postgres:// URL",
             ));
         }
-        let (folder, url, flag) = match is_into_database {
+        let (data_dir, url, flag) = match is_into_database {
             true => (&self.from, &self.to, "--to"),
             false => (&self.to, &self.from, "--from"),
         };
@@ -79,10 +79,10 @@ impl CopyArgs {
         let keys = self
             .keys
             .clone()
-            .or(is_into_database.then(|| folder.into()));
+            .or(is_into_database.then(|| data_dir.into()));
         Ok(Plan {
             database: DatabaseUrl::parse(&url, flag)?,
-            folder: folder.into(),
+            folder: data_dir.into(),
             keys: keys.ok_or_else(|| {
                 problem(
                     "--keys",
@@ -96,17 +96,17 @@ impl CopyArgs {
 }
 
 impl Plan {
-    /// Copies; what to say of it.
+    /// Runs the copy and returns a summary to print.
     pub(crate) async fn run(&self, clock: SharedClock) -> anyhow::Result<String> {
         let fresh = Epoch::new(clock.now(), random::bytes());
         let membership = Membership::new(self.database.clone(), clock);
-        let (folder, database) = (self.folder.display().to_string(), self.database.to_string());
+        let (data_dir, database) = (self.folder.display().to_string(), self.database.to_string());
         let (sides, contents, start) = if self.is_into_database {
             let contents = self.move_in(&membership, fresh).await?;
-            ([folder, database], contents, "--store".to_owned())
+            ([data_dir, database], contents, "--store".to_owned())
         } else {
-            let start = format!("--data {folder}, without --store");
-            ([database, folder], self.move_out(&membership).await?, start)
+            let start = format!("--data {data_dir}, without --store");
+            ([database, data_dir], self.move_out(&membership).await?, start)
         };
         let side = |(name, held): (&String, &Contents)| {
             let Contents {
@@ -135,7 +135,7 @@ impl Plan {
             "{} contains no store; specify a coordinator's data directory",
             self.folder.display()
         );
-        let folder = Arc::new(DataDir::open(&self.folder)?);
+        let data_dir = Arc::new(DataDir::open(&self.folder)?);
         let keys = Keys::required(&self.keys)?;
         membership.prepare().await?;
         let cluster = membership.read().await?;
@@ -147,20 +147,20 @@ impl Plan {
                 self.database
             );
         }
-        // A copy that was cut off at its very end has marked the folder already.
+        // A copy that was interrupted in its last step has already marked the directory.
         if cluster.status != Status::Copying || cluster.keys != keys.fingerprint() {
-            folder.check_embedded()?;
+            data_dir.check_embedded()?;
         }
-        // As a start would: what is damaged is not copied.
-        let opened = store::open(&folder, fresh, Arc::new(keys.secret.clone())).await?;
+        // Open the stores as at startup, so that corrupt data is not copied.
+        let opened = store::open(&data_dir, fresh, Arc::new(keys.secret.clone())).await?;
         opened.stores.close().await?;
         self.leading(membership, &cluster, async |session| {
             session.set_status(Status::Copying).await?;
             session.set_keys(&keys.fingerprint()).await?;
-            let (from, to) = (Arc::clone(&folder), Arc::clone(&session));
+            let (from, to) = (Arc::clone(&data_dir), Arc::clone(&session));
             let contents = compared(move || store::copy::into_database(&from, &to)).await;
             let contents = contents.context("the copy is incomplete; run the command again")?;
-            folder.mark_in_database(&self.database)?;
+            data_dir.mark_in_database(&self.database)?;
             session.set_status(Status::Open).await?;
             Ok(contents)
         })
@@ -188,27 +188,27 @@ impl Plan {
             keys::not_of(&self.database, &self.keys)
         );
         self.leading(membership, &cluster, async |session| {
-            let folder = Arc::new(DataDir::open(&self.folder)?);
-            folder.mark_in_database(&self.database)?;
+            let data_dir = Arc::new(DataDir::open(&self.folder)?);
+            data_dir.mark_in_database(&self.database)?;
             for name in keys::FILES.into_iter().chain(TOKEN_FILES) {
-                let (from, to) = (self.keys.join(name), folder.path().join(name));
+                let (from, to) = (self.keys.join(name), data_dir.path().join(name));
                 if from.exists() {
                     let copied = fs::read(&from).and_then(|bytes| backup::write_key(&to, &bytes));
                     copied.with_context(|| format!("cannot copy {}", from.display()))?;
                 }
             }
-            let (from, to) = (Arc::clone(&session), Arc::clone(&folder));
+            let (from, to) = (Arc::clone(&session), Arc::clone(&data_dir));
             let contents = compared(move || store::copy::into_folder(&from, &to)).await;
             let contents = contents
                 .context("the copy is incomplete; empty the directory and run the command again")?;
             session.set_status(Status::Moved).await?;
-            folder.mark_embedded()?;
+            data_dir.mark_embedded()?;
             Ok(contents)
         })
         .await
     }
 
-    /// Does the work while it holds the lease.
+    /// Runs `work` while holding the lease.
     async fn leading<T>(
         &self,
         membership: &Membership,
@@ -241,7 +241,7 @@ impl Plan {
         let lease = membership.take(&me, cluster).await?.context(in_use)?;
         let work = async {
             let done = async { work(membership.session(Arc::clone(&lease)).await?).await }.await;
-            // Otherwise it runs out.
+            // If this fails, the lease expires.
             let _ = membership.release(&lease).await;
             done
         };

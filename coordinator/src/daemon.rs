@@ -1,5 +1,5 @@
-//! The coordinator as a process of its own: flags, environment and file say what [`crate::app`]
-//! is to do.
+//! The entry point of the coordinator binary. Configures [`crate::app`] from flags, environment
+//! variables and the config file.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -20,7 +20,7 @@ use crate::init::Init;
 use crate::options::{Options, StorageOptions};
 use crate::{copy, health, restore};
 
-/// The whole program, from its arguments to its exit code.
+/// Runs `vigilmon-coordinator` and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
     let command_line: CommandLine = environment::parse();
@@ -37,7 +37,7 @@ pub fn main() -> ExitCode {
             };
         }
         Some(Instead::Restore(args)) => {
-            return exit_code(restore::run(args).map(|said| complain(&said)));
+            return exit_code(restore::run(args).map(|summary| complain(&summary)));
         }
         Some(Instead::Copy(args)) => {
             return match args.check() {
@@ -53,13 +53,13 @@ pub fn main() -> ExitCode {
         Err(problems) => return misused(&settings::complaint("vigilmon-coordinator", &problems)),
     };
     if arguments.check_config {
-        let doubts = options.public_url.as_ref().map(public_url::doubts);
-        for doubt in doubts.iter().flat_map(Problems::as_slice) {
-            complain(&format!("warning: {doubt}\n"));
+        let warnings = options.public_url.as_ref().map(public_url::doubts);
+        for warning in warnings.iter().flat_map(Problems::as_slice) {
+            complain(&format!("warning: {warning}\n"));
         }
         return ExitCode::SUCCESS;
     }
-    let done = if arguments.health {
+    let result = if arguments.health {
         ask(&options)
     } else {
         match telemetry::init(&logging.filter, logging.format) {
@@ -67,11 +67,11 @@ pub fn main() -> ExitCode {
             Err(error) => return misused(&format!("error: {error}\n")),
         }
     };
-    exit_code(done)
+    exit_code(result)
 }
 
-fn exit_code(done: anyhow::Result<()>) -> ExitCode {
-    match done {
+fn exit_code(result: anyhow::Result<()>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             complain(&format!("error: {error:#}\n"));
@@ -92,8 +92,8 @@ async fn init(init: &Init<'_>) -> anyhow::Result<()> {
 
 #[tokio::main]
 async fn copy(plan: &copy::Plan) -> anyhow::Result<()> {
-    let said = plan.run(SystemClock::shared()).await?;
-    Ok(std::io::stdout().write_all(said.as_bytes())?)
+    let summary = plan.run(SystemClock::shared()).await?;
+    Ok(std::io::stdout().write_all(summary.as_bytes())?)
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -126,8 +126,7 @@ async fn serve(
     app.shut_down().await
 }
 
-/// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
-/// as it was.
+/// Rereads the settings and applies the reloadable ones. Any error keeps the current settings.
 fn reload(CommandLine { arguments, storage }: &CommandLine, app: &Coordinator, logs: &Logs) {
     service::reloading();
     let changed = arguments.daemon.check_with(storage, true);

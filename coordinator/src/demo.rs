@@ -1,6 +1,6 @@
-//! The demonstration's site: a small real HTTP server on a loopback port, which can be broken
-//! everywhere or for the agents of some regions only. What is broken is the site, never the
-//! monitoring of it: it tells regions apart by what probes call themselves.
+//! The demo site: a small HTTP server on loopback that can be made to fail for all regions or for
+//! some. Only the outage is simulated, not the monitoring. The site identifies a region by the
+//! check's `User-Agent`.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,24 +21,24 @@ pub mod job;
 /// The demo's monitors that stay up when the site is broken. The demo page omits them.
 pub const UNAFFECTED_MONITORS: [&str; 3] = ["demo-certificate", "demo-grpc", "demo-port"];
 
-/// Regions that it may be broken for at once; more are as good as everywhere.
+/// Maximum number of individually failing regions. Beyond that, the site fails for all.
 const REGIONS_MAX: usize = 100;
 
-/// The small site that is watched; cheap to clone.
+/// The monitored demo site. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct DemoSite(Arc<Mutex<Broken>>);
 
-/// For whom the site is broken.
+/// The scope of the simulated outage.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Broken {
-    /// For everybody.
+    /// Whether all requests fail.
     pub everywhere: bool,
-    /// For the agents of these regions.
+    /// The regions whose checks fail.
     pub regions: BTreeSet<Region>,
 }
 
 impl DemoSite {
-    /// Serves it until `stop`.
+    /// Serves the site until `stop` is canceled.
     ///
     /// # Errors
     /// The server failed.
@@ -51,7 +51,7 @@ impl DemoSite {
         Ok(served.await?)
     }
 
-    /// Breaks it for a region, or for everybody.
+    /// Makes the site fail for a region, or for all if `None`.
     pub fn break_for(&self, region: Option<Region>) {
         let mut broken = self.lock();
         match region {
@@ -62,7 +62,7 @@ impl DemoSite {
         }
     }
 
-    /// Mends it for a region that it was broken for, or for everybody.
+    /// Restores the site for an individually broken region, or for all if `None`.
     pub fn mend_for(&self, region: Option<&Region>) {
         let mut broken = self.lock();
         match region {
@@ -73,13 +73,12 @@ impl DemoSite {
         }
     }
 
-    /// For whom it is broken.
+    /// The current scope of the outage.
     #[must_use]
     pub fn broken(&self) -> Broken {
         self.lock().clone()
     }
 
-    /// Whether it is broken for whoever sends these headers.
     fn is_broken_for(&self, headers: &HeaderMap) -> bool {
         let agent = headers
             .get(USER_AGENT)
@@ -94,7 +93,7 @@ impl DemoSite {
     }
 }
 
-/// The region that a probe names: `Vigilmon/1.0 (region=us-east; …)`.
+/// Parses the region from a user agent such as `Vigilmon/1.0 (region=us-east; …)`.
 fn region_of(agent: &str) -> Option<Region> {
     let (_, rest) = agent.split_once("(region=")?;
     let region = rest.split([';', ')']).next()?;

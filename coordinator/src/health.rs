@@ -1,5 +1,4 @@
-//! Asks a running coordinator on this machine whether it lives: for containers, whose images hold
-//! no HTTP client.
+//! The liveness check of `--health`, for container images without an HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -8,13 +7,12 @@ use anyhow::Context as _;
 
 use crate::options::Options;
 
-/// How long the answer may take.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Asks `/health/live` of the HTTP door that these options name.
+/// Requests `/health/live` from the local HTTP server that `options` configures.
 ///
 /// # Errors
-/// Nobody answers there, or not that it lives.
+/// The server does not respond, or returns an error status.
 pub async fn check(options: &Options) -> anyhow::Result<()> {
     let scheme = options
         .http_certificate
@@ -24,15 +22,15 @@ pub async fn check(options: &Options) -> anyhow::Result<()> {
     let client = reqwest::Client::builder()
         .timeout(PATIENCE)
         .no_proxy()
-        // The certificate is not for this address, and nothing secret is said.
+        // The certificate does not cover this address, and the request contains no secret.
         .tls_danger_accept_invalid_certs(true)
         .build()?;
-    let answer = client.get(&url).send().await;
-    let answer = answer.with_context(|| format!("no response from {url}"))?;
+    let response = client.get(&url).send().await;
+    let response = response.with_context(|| format!("no response from {url}"))?;
     anyhow::ensure!(
-        answer.status().is_success(),
+        response.status().is_success(),
         "{url} returned {}",
-        answer.status()
+        response.status()
     );
     Ok(())
 }

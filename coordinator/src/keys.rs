@@ -1,4 +1,4 @@
-//! The three files that all coordinators of one store have in common.
+//! Loads or creates the secret key and the CA, which all coordinators of one store share.
 
 use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
@@ -18,42 +18,43 @@ const SERVER_FILE: &str = "server.pem";
 pub(crate) struct Keys {
     pub(crate) secret: SecretKey,
     pub(crate) authority: Authority,
-    /// Where they are, as an absolute path.
+    /// The absolute path of the key directory.
     pub(crate) folder: PathBuf,
 }
 
 impl Keys {
-    /// The keys of a folder; those that are missing are made.
-    pub(crate) fn open(folder: &Path) -> anyhow::Result<Self> {
+    /// Loads the keys from a directory, creating those that are missing.
+    pub(crate) fn open(directory: &Path) -> anyhow::Result<Self> {
         let unusable = |error| {
-            let cause = volume::explain_unwritable(folder, &error);
-            anyhow::anyhow!("cannot use the key directory {}: {cause}", folder.display())
+            let cause = volume::explain_unwritable(directory, &error);
+            anyhow::anyhow!("cannot use the key directory {}: {cause}", directory.display())
         };
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
-            .create(folder)
+            .create(directory)
             .map_err(unusable)?;
-        let folder = folder.canonicalize().map_err(unusable)?;
-        // Coordinators that share the folder may start together. Not every file system has locks.
-        let _lock = File::open(&folder).inspect(|folder| drop(folder.lock()));
-        let is_missing = |name: &&str| matches!(folder.join(name).try_exists(), Ok(false));
+        let directory = directory.canonicalize().map_err(unusable)?;
+        // Coordinators that share the directory may start together. Not every file system has
+        // locks.
+        let _lock = File::open(&directory).inspect(|directory| drop(directory.lock()));
+        let is_missing = |name: &&str| matches!(directory.join(name).try_exists(), Ok(false));
         let missing: Vec<_> = FILES.into_iter().filter(is_missing).collect();
         if !missing.is_empty()
-            && let Err(error) = volume::check_writable(&folder)
+            && let Err(error) = volume::check_writable(&directory)
         {
             anyhow::bail!(
                 "cannot create {} in the key directory {}: {}. Alternatively, provide the keys, \
                  which `vigilmon-coordinator init` creates",
                 missing.join(", "),
-                folder.display(),
-                volume::explain_unwritable(&folder, &error)
+                directory.display(),
+                volume::explain_unwritable(&directory, &error)
             );
         }
         Ok(Self {
-            secret: SecretKey::open(&folder)?,
-            authority: Authority::open(&folder)?,
-            folder,
+            secret: SecretKey::open(&directory)?,
+            authority: Authority::open(&directory)?,
+            folder: directory,
         })
     }
 
@@ -80,40 +81,40 @@ impl Keys {
         Self::open(data)
     }
 
-    /// The keys of a folder that has all of them; nothing is made.
-    pub(crate) fn existing(folder: &Path) -> anyhow::Result<Option<Self>> {
-        // Where the folder cannot be read, opening says so.
-        let may_exist = |name| folder.join(name).try_exists().unwrap_or(true);
+    /// Loads the keys without creating any. `None` if one is missing.
+    pub(crate) fn existing(directory: &Path) -> anyhow::Result<Option<Self>> {
+        // If the directory is unreadable, `open` reports the error.
+        let may_exist = |name| directory.join(name).try_exists().unwrap_or(true);
         FILES
             .into_iter()
             .all(may_exist)
-            .then(|| Self::open(folder))
+            .then(|| Self::open(directory))
             .transpose()
     }
 
-    /// The same where they must be there.
-    pub(crate) fn required(folder: &Path) -> anyhow::Result<Self> {
-        Self::existing(folder)?.with_context(|| {
+    /// Like `existing`, but a missing key is an error.
+    pub(crate) fn required(directory: &Path) -> anyhow::Result<Self> {
+        Self::existing(directory)?.with_context(|| {
             format!(
                 "secret.key, ca.pem or ca.key is missing from {}; specify their directory with \
                  --keys",
-                folder.display()
+                directory.display()
             )
         })
     }
 
-    /// Tells them from other keys, and gives nothing of them away.
+    /// Identifies the keys without revealing them.
     pub(crate) fn fingerprint(&self) -> Vec<u8> {
         self.secret
             .derive(&[b"keys ", &*self.authority.public_parts()].concat())
     }
 }
 
-/// A folder lacks the keys of a database, or has others.
-pub(crate) fn not_of(database: &DatabaseUrl, folder: &Path) -> anyhow::Error {
+/// The error for a directory whose keys are missing or do not match the database.
+pub(crate) fn not_of(database: &DatabaseUrl, directory: &Path) -> anyhow::Error {
     anyhow::anyhow!(
         "{} does not contain the keys for {database}; copy secret.key, ca.pem and ca.key there \
          from another coordinator of that database, or specify their directory with --keys",
-        folder.display()
+        directory.display()
     )
 }

@@ -1,5 +1,5 @@
-//! Accepts connections up to a limit. While it is reached, pings may wait in connections that
-//! nobody reads: the owner of heartbeats is told so, and alarms nobody of them.
+//! Accepts connections up to a limit. At the limit, pings may be waiting in unaccepted connections,
+//! so the heartbeat owner is notified and postpones its deadlines.
 //!
 //! With eviction enabled, a full listener closes idle connections to make room for new ones.
 
@@ -23,20 +23,19 @@ use usage::IdleConnections;
 
 pub(crate) use usage::{Evictable, Slot, Usage};
 
-/// Connections that the system may hold until they are accepted: jobs of a whole site ping at the
-/// full minute. The system may have a lower bound of its own (`net.core.somaxconn`).
+/// The listen backlog. It is large because many jobs ping on the full minute. The system may cap it
+/// (`net.core.somaxconn`).
 pub(crate) const BACKLOG: u32 = 4096;
-/// Out of descriptors, most likely: the next connection may find some after this.
+/// The delay after a failed accept, which usually means that file descriptors ran out.
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// How often a full listener looks for a connection to evict.
 const EVICT_RETRY: Duration = Duration::from_millis(50);
 
-/// Where connections come from.
+/// A source of incoming connections.
 pub trait Listener: Send + 'static {
-    /// A connection.
     type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
 
-    /// The next one, and who is at its other end.
+    /// Accepts a connection and returns it with the peer's address.
     fn accept(&mut self) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
 
     /// Where to report a connection's requests, if this listener has a connection limit of its own.
@@ -59,11 +58,11 @@ pub(crate) struct LimitedListener {
     pub(crate) connections: mpsc::Receiver<io::Result<Evictable<TlsStream<TcpStream>>>>,
 }
 
-/// How many connections there may be at once.
+/// Limits the number of concurrent connections.
 pub(crate) struct ConnectionLimit {
     places: Places,
     intake: IntakeStatus,
-    /// Whether none could be accepted just now.
+    /// Whether the last accept failed.
     is_failing: bool,
     idle: Arc<IdleConnections>,
     /// Counts evicted connections. `None` disables eviction.
@@ -79,7 +78,7 @@ fn evict_after(max: usize) -> Duration {
     (Duration::from_secs(1) + handshakes).min(Duration::from_secs(10))
 }
 
-/// Places of connections; cheap to clone.
+/// The connection slots of a listener. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Places {
     free: Arc<Semaphore>,
@@ -87,7 +86,7 @@ pub(crate) struct Places {
 }
 
 impl Places {
-    /// Whether more than half of them are taken.
+    /// Whether more than half of the slots are in use.
     pub(crate) fn are_scarce(&self) -> bool {
         self.free.available_permits() < self.max / 2
     }
@@ -119,12 +118,11 @@ impl ConnectionLimit {
         self.places.free.available_permits() == 0
     }
 
-    /// The places of connections, for whoever wants to know how many are taken.
     pub(crate) fn places(&self) -> &Places {
         &self.places
     }
 
-    /// The next connection; it counts until the slot is dropped.
+    /// Accepts a connection, which counts toward the limit until the slot is dropped.
     pub(crate) async fn accept<L: Listener>(
         &mut self,
         listener: &mut L,
@@ -143,7 +141,8 @@ impl ConnectionLimit {
                     if !std::mem::replace(&mut self.is_failing, true) {
                         tracing::error!(%error, "cannot accept connections");
                     }
-                    // Only until the next attempt, which waits where no client does any more.
+                    // Released before the next attempt, which blocks if no client is waiting
+                    // anymore.
                     let _reached = self.intake.limit_reached();
                     sleep(AGAIN_AFTER).await;
                 }
@@ -168,7 +167,7 @@ impl ConnectionLimit {
     }
 }
 
-/// Whether another connection may well be accepted.
+/// Whether the error affects only one connection, and not the listener.
 fn is_of_one_connection(error: &io::Error) -> bool {
     matches!(
         error.kind(),

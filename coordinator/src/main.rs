@@ -1,4 +1,4 @@
-//! `vigilmon-coordinator`.
+//! The entry point of `vigilmon-coordinator`.
 
 /// Unlike glibc's allocator, it returns the memory of large requests to the operating system.
 #[global_allocator]

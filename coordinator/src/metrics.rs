@@ -1,4 +1,5 @@
-//! What Prometheus may scrape. Label sets are bounded: regions, outcomes and channels are few.
+//! The coordinator's Prometheus metrics. Labels have low cardinality: regions, outcomes and
+//! channels.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -35,9 +36,8 @@ use snapshot::{Exported, saturate};
 /// Labels of `vigilmon_results_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 pub struct ResultLabels {
-    /// The region's id.
+    /// The region's ID.
     pub region: String,
-    /// The outcome's word.
     pub outcome: &'static str,
 }
 
@@ -46,7 +46,7 @@ pub struct ResultLabels {
 pub struct NotificationLabels {
     /// The channel's name.
     pub channel: String,
-    /// What became of the attempt.
+    /// The result of the delivery attempt.
     pub result: &'static str,
 }
 
@@ -60,23 +60,20 @@ pub struct ChannelLabel {
 /// Labels of `vigilmon_monitors` and `vigilmon_heartbeats`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 pub struct StatusLabel {
-    /// The status's word.
     pub status: &'static str,
 }
 
 /// Labels of `vigilmon_incidents_open`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 pub struct IncidentLabels {
-    /// The scope's word.
     pub scope: &'static str,
-    /// The severity's word.
     pub severity: &'static str,
 }
 
 /// Labels of `vigilmon_region_agents`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 pub struct AgentLabels {
-    /// The region's id.
+    /// The region's ID.
     pub region: String,
     /// `connected`, `lost` or `revoked`.
     pub state: &'static str,
@@ -97,28 +94,26 @@ pub struct Metrics {
     subscriptions_dropped: Family<DropLabel, Counter>,
     /// Results stored, by region and outcome.
     pub results: Family<ResultLabels, Counter>,
-    /// How long a group takes from its first result to its acknowledgement.
+    /// The time from a batch's first result to its acknowledgment.
     pub commit: Histogram,
-    /// Attempts to notify.
+    /// Delivery attempts.
     pub notifications: Family<NotificationLabels, Counter>,
-    /// Rows that wait.
+    /// Pending outbox entries.
     pub outbox_pending: Family<ChannelLabel, Gauge>,
     /// Monitors by status, as of the scrape.
     pub monitors: Family<StatusLabel, Gauge>,
-    /// Heartbeats and their pings.
     pub heartbeats: Heartbeats,
     pub(crate) mailings: MailingMetrics,
-    /// The HTTP door.
     pub http: Arc<HttpMetrics>,
     /// Open incidents, as of the scrape.
     pub incidents: Family<IncidentLabels, Gauge>,
     /// Agents, as of the scrape.
     pub agents: Family<AgentLabels, Gauge>,
-    /// How late checks start at most, by the connected agents' own account, as of the scrape.
+    /// The longest check start delay that connected agents report, as of the scrape.
     pub lateness: Gauge<f64, AtomicU64>,
-    /// `CheckNow` refused by budgets.
+    /// `CheckNow` requests rejected by budgets.
     pub check_now_refused: Gauge,
-    /// `CheckNow` that reached no agent.
+    /// `CheckNow` requests that reached no agent.
     pub check_now_undelivered: Gauge,
 }
 
@@ -129,18 +124,18 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// All at zero.
+    /// Creates and registers all metrics.
     #[must_use]
     pub fn new() -> Self {
         Self::with_http(Arc::default())
     }
 
-    /// Those of one term; the HTTP server lasts longer.
+    /// Creates the metrics of one leadership term. The HTTP metrics outlive it.
     pub(crate) fn with_http(http: Arc<HttpMetrics>) -> Self {
         let mut registry = of_process(&http, true);
         // From half a millisecond to about eight seconds.
         let commit = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
-        let made = Self {
+        let metrics = Self {
             results: Family::default(),
             commit: commit.clone(),
             notifications: Family::default(),
@@ -163,7 +158,7 @@ impl Metrics {
         registry.register(
             "results",
             "Check results stored, by region and outcome",
-            made.results.clone(),
+            metrics.results.clone(),
         );
         registry.register(
             "engine_commit_seconds",
@@ -173,48 +168,48 @@ impl Metrics {
         registry.register(
             "engine_batch_age_seconds",
             "Age of the oldest batch that the engine is still processing",
-            made.batch_age.clone(),
+            metrics.batch_age.clone(),
         );
         registry.register(
             "notifications",
             "Notification delivery attempts, by channel and result",
-            made.notifications.clone(),
+            metrics.notifications.clone(),
         );
         registry.register(
             "outbox_pending",
             "Notifications pending in the outbox, by channel",
-            made.outbox_pending.clone(),
+            metrics.outbox_pending.clone(),
         );
         registry.register(
             "subscriptions_dropped",
             "Requests to subscribe to a status page that had no effect, by reason",
-            made.subscriptions_dropped.clone(),
+            metrics.subscriptions_dropped.clone(),
         );
-        registry.register("monitors", "Monitors by status", made.monitors.clone());
-        made.heartbeats.register(&mut registry);
-        made.mailings.register(&mut registry);
-        registry.register("incidents_open", "Open incidents", made.incidents.clone());
+        registry.register("monitors", "Monitors by status", metrics.monitors.clone());
+        metrics.heartbeats.register(&mut registry);
+        metrics.mailings.register(&mut registry);
+        registry.register("incidents_open", "Open incidents", metrics.incidents.clone());
         registry.register(
             "region_agents",
             "Agents by region and state",
-            made.agents.clone(),
+            metrics.agents.clone(),
         );
         registry.register(
             "agent_lateness_seconds",
             "Longest check start delay in the latest reports of connected agents",
-            made.lateness.clone(),
+            metrics.lateness.clone(),
         );
         registry.register(
             "check_now_refused",
             "Unscheduled checks, such as confirmation checks, rejected by rate limits",
-            made.check_now_refused.clone(),
+            metrics.check_now_refused.clone(),
         );
         registry.register(
             "check_now_undelivered",
             "Unscheduled checks, such as confirmation checks, that reached no agent",
-            made.check_now_undelivered.clone(),
+            metrics.check_now_undelivered.clone(),
         );
-        Self { registry, ..made }
+        Self { registry, ..metrics }
     }
 
     /// Counts results of one region and outcome.
@@ -275,12 +270,12 @@ impl Metrics {
         oldest.map_or(Duration::ZERO, |watch| watch.elapsed())
     }
 
-    /// Notes how long a group took.
+    /// Records the duration of a batch.
     pub fn committed(&self, took: Duration) {
         self.commit.observe(took.as_secs_f64());
     }
 
-    /// The text that Prometheus reads.
+    /// Encodes the metrics as OpenMetrics.
     #[must_use]
     pub fn render(&self) -> String {
         render(&self.registry)
@@ -288,21 +283,21 @@ impl Metrics {
 }
 
 impl HttpMetrics {
-    /// The text that Prometheus reads of a coordinator that does not lead.
+    /// Encodes the metrics of a standby coordinator.
     pub(crate) fn render_standby(&self) -> String {
         render(&of_process(self, false))
     }
 }
 
 /// The metrics that a coordinator has in any role.
-fn of_process(http: &HttpMetrics, leads: bool) -> Registry {
+fn of_process(http: &HttpMetrics, is_leader: bool) -> Registry {
     let mut registry = Registry::with_prefix("vigilmon");
     let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
     registry.register("build", "Build information", build);
     registry.register(
         "coordinator_leads",
         "Whether this coordinator is the leader",
-        ConstGauge::new(i64::from(leads)),
+        ConstGauge::new(i64::from(is_leader)),
     );
     http.register(&mut registry);
     registry

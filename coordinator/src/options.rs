@@ -1,7 +1,7 @@
-//! What a coordinator is told at its start: flags, environment and file, checked all at once.
+//! The coordinator's startup configuration. Validation reports all errors together.
 //!
-//! A flag goes over its variable, that over the file, that over the default. `check` puts the
-//! layers on each other and makes values of them, `parse` are the sorts of values.
+//! Flags override environment variables, which override the config file and then the defaults.
+//! `check` merges and validates these layers, and `parse` parses individual values.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -33,9 +33,9 @@ pub use oidc::OidcFlags;
 #[doc(hidden)]
 pub use storage::{StorageFlags, StorageOptions};
 
-/// Where the HTTP server listens by default.
+/// The default HTTP listen address.
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
-/// Where the gRPC server listens by default.
+/// The default gRPC listen address.
 pub const GRPC_DEFAULT: &str = "127.0.0.1:8441";
 
 /// The port of [`GRPC_DEFAULT`].
@@ -46,9 +46,9 @@ pub(crate) fn default_grpc_port() -> u16 {
     address.port()
 }
 
-/// Where everything is kept by default.
+/// The default data directory.
 const DATA_DEFAULT: &str = "./vigilmon-data";
-/// What is logged by default.
+/// The default log filter.
 const FILTER_DEFAULT: &str = "info";
 
 /// The flags that `vigilmon up` and `vigilmon-coordinator` share.
@@ -258,14 +258,14 @@ pub struct DaemonFlags {
     pub smtp_url_file: Option<PathBuf>,
 }
 
-/// What a coordinator is told at its start, checked.
+/// The validated configuration of a coordinator.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The data folder.
+    /// The data directory.
     pub data: PathBuf,
-    /// The database; `None`: the stores are embedded.
+    /// The PostgreSQL database. `None` selects the embedded stores.
     pub store: Option<DatabaseUrl>,
-    /// The folder of the keys; `None`: the data folder.
+    /// The key directory. Defaults to the data directory.
     pub keys: Option<PathBuf>,
     /// The directory with token files that the leader registers.
     pub provision: Option<PathBuf>,
@@ -275,51 +275,50 @@ pub struct Options {
     pub min_free_space: MinFree,
     /// How long PostgreSQL must be unavailable before channels are notified.
     pub store_alert_after: Duration,
-    /// Where other coordinators reach this one, if the operator says so.
+    /// The address at which other coordinators reach this one, if configured.
     pub advertise: Option<String>,
-    /// Where HTTP is served.
+    /// The HTTP listen address.
     pub http: SocketAddr,
-    /// Where gRPC is served.
+    /// The gRPC listen address.
     pub grpc: SocketAddr,
-    /// Names beside this machine's own in the certificate that gRPC shows.
+    /// Additional names for the gRPC certificate.
     pub grpc_names: Vec<String>,
-    /// Where metrics are served without a token, if anywhere.
+    /// The listen address for unauthenticated metrics.
     pub metrics: Option<SocketAddr>,
-    /// The address for people; `None`: where HTTP is served.
+    /// The external URL of the dashboard. Defaults to the HTTP listen address.
     pub public_url: Option<Url>,
-    /// What HTTP shows; `None`: it is plain.
+    /// The HTTPS certificate. `None` serves plain HTTP.
     pub http_certificate: Option<Certificate>,
-    /// What gRPC shows for the names in it; for others, or without it, the coordinator's own.
+    /// The gRPC certificate for the names that it covers. Other names use the coordinator's own.
     pub grpc_certificate: Option<Certificate>,
-    /// Whether gRPC describes itself.
+    /// Whether gRPC server reflection is enabled.
     pub reflection: bool,
-    /// Regions that exist from the start.
+    /// The regions to create at startup.
     pub regions: Vec<Region>,
-    /// How people call some of them.
+    /// The display names of regions.
     pub display_names: Vec<(Region, String)>,
-    /// Networks that may be reached beyond the public ones.
+    /// The non-public networks that outbound connections may reach.
     pub allow_net: Vec<IpNet>,
     /// The outbound proxy for HTTP channels and the alive URL.
     pub proxy: ProxySettings,
     /// CA certificates that HTTP channels trust in addition to the system's.
     pub channel_authorities: Authorities,
-    /// The mail relay.
     pub smtp: Option<Smtp>,
     /// Whether self-service sign-up is enabled. If so, `smtp` is set.
     pub sign_up: bool,
     /// The single sign-on provider.
     pub oidc: Option<Oidc>,
-    /// The watcher outside.
+    /// The dead man's switch.
     pub alive: Option<Alive>,
     /// How long a flapping monitor must stay up before its incident ends.
     pub flap_hold: Duration,
     /// REST API requests allowed per token per minute. `None` means no limit.
     pub api_rate: Option<NonZeroU32>,
-    /// How many shard owners.
+    /// The number of shard owners.
     pub owners: usize,
 }
 
-/// A URL that is fetched as long as alerts work.
+/// A dead man's switch: a URL that is requested periodically while alerting works.
 #[derive(Clone, Debug)]
 pub struct Alive {
     pub url: Secret,
@@ -334,20 +333,19 @@ impl Options {
     }
 }
 
-/// How the process logs.
+/// The logging configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Logging {
-    /// What is logged.
+    /// A log level, or `target=level` pairs.
     pub filter: String,
-    /// How lines look.
     pub format: Format,
 }
 
 impl Flags {
-    /// Checks all flags at once; for a process without a file.
+    /// Validates the flags of a process that has no config file.
     ///
     /// # Errors
-    /// Some are wrong; all of them are listed.
+    /// Some flags are invalid. All of them are listed.
     pub fn check(&self, regions: &[String]) -> Result<(Options, Logging), Problems> {
         let flags = DaemonFlags {
             flags: self.clone(),
@@ -359,10 +357,10 @@ impl Flags {
 }
 
 impl DaemonFlags {
-    /// Reads the file and checks everything at once.
+    /// Reads the config file and validates all settings.
     ///
     /// # Errors
-    /// Something is wrong; all of it is listed, with the flag or the line of the file.
+    /// Some settings are invalid. Each is listed with its flag or its line in the file.
     pub fn check(&self) -> Result<(Options, Logging), Problems> {
         check::check(self, self.config_file())
     }

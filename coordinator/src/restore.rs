@@ -1,8 +1,9 @@
-//! `vigilmon-coordinator restore`: makes a data folder of a backup, while nothing runs on it.
+//! `vigilmon-coordinator restore`: creates a data directory from a backup, while no coordinator
+//! uses it.
 //!
-//! The keys are not part of a backup: they come from the folder where the operator keeps them,
-//! which is that of the backup unless `--keys` names another. Without `secret.key` nothing can be restored; `ca.pem` and `ca.key` come along where they
-//! are there, so that agents and the command line go on trusting the coordinator.
+//! A backup contains no keys. They are read from `--keys`, or else from the backup's directory.
+//! `secret.key` is required. `ca.pem` and `ca.key` are copied if present, so that agents and the
+//! CLI still trust the coordinator.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,26 +33,27 @@ pub struct RestoreArgs {
     keys: Option<PathBuf>,
 }
 
-/// Restores; what to say of it.
+/// Restores a backup and returns a summary for the user.
 ///
 /// # Errors
-/// The backup or the key will not do, or the folder is not empty: nothing was written then.
+/// The backup or key is invalid, the directory is not empty, or a write fails. Only a failed write
+/// leaves files behind.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
-    let folder = keys(&args.file, args.keys.as_deref())?;
-    let key = SecretKey::open(folder)?;
+    let directory = keys(&args.file, args.keys.as_deref())?;
+    let key = SecretKey::open(directory)?;
     let read = backup::read(&args.file, &key)?;
-    let mut kept = Vec::new();
+    let mut key_files = Vec::new();
     for name in [secret::FILE, CA_FILE, CA_KEY_FILE] {
-        let path = folder.join(name);
+        let path = directory.join(name);
         if path.exists() {
             let bytes = fs::read(&path);
             let bytes = bytes.with_context(|| format!("cannot read {}", path.display()))?;
-            kept.push((name, bytes));
+            key_files.push((name, bytes));
         }
     }
     let state = &read.state;
     let open = state.incidents.values().filter(|i| i.is_open());
-    let said = format!(
+    let summary = format!(
         "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
          Changes made after the backup are lost: tokens revoked since then are valid\n\
          again, and incidents that started since then open as new incidents.\n",
@@ -65,22 +67,22 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         args.data.display(),
     );
     let epoch = Epoch::new(SystemClock::shared().now(), random::bytes());
-    read.restore(&args.data, &kept, epoch)?;
-    Ok(said)
+    read.restore(&args.data, &key_files, epoch)?;
+    Ok(summary)
 }
 
-/// The folder with the keys: the one that was given, else that of the backup.
-fn keys<'a>(file: &'a Path, given: Option<&'a Path>) -> anyhow::Result<&'a Path> {
-    let beside = match file.parent() {
-        Some(folder) if folder != Path::new("") => folder,
+/// The key directory: the specified one, or else the backup's.
+fn keys<'a>(file: &'a Path, specified: Option<&'a Path>) -> anyhow::Result<&'a Path> {
+    let backup_directory = match file.parent() {
+        Some(directory) if directory != Path::new("") => directory,
         _ => Path::new("."),
     };
-    let folder = given.unwrap_or(beside);
-    let key_file = folder.join(secret::FILE);
+    let directory = specified.unwrap_or(backup_directory);
+    let key_file = directory.join(secret::FILE);
     if key_file.exists() {
-        return Ok(folder);
+        return Ok(directory);
     }
-    match given {
+    match specified {
         Some(_) => anyhow::bail!(
             "{} does not exist; use --keys to specify the directory that contains the keys",
             key_file.display()
@@ -100,8 +102,8 @@ mod tests {
 
     #[test]
     fn keys_are_looked_for_beside_the_backup_unless_a_folder_is_named() {
-        let (safe, beside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let file = beside.path().join("backup");
+        let (safe, backup_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let file = backup_directory.path().join("backup");
         fs::write(safe.path().join(secret::FILE), "").unwrap();
         assert_eq!(keys(&file, Some(safe.path())).unwrap(), safe.path());
 
@@ -112,8 +114,8 @@ mod tests {
             "{refused}"
         );
 
-        fs::write(beside.path().join(secret::FILE), "").unwrap();
-        assert_eq!(keys(&file, None).unwrap(), beside.path());
+        fs::write(backup_directory.path().join(secret::FILE), "").unwrap();
+        assert_eq!(keys(&file, None).unwrap(), backup_directory.path());
         let empty = tempfile::tempdir().unwrap();
         let refused = keys(&file, Some(empty.path())).unwrap_err().to_string();
         assert!(refused.contains("does not exist"), "{refused}");

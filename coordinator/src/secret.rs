@@ -1,10 +1,10 @@
-//! Sealing: secrets at rest are encrypted with a key that lies beside the stores, not in them.
+//! Encrypts ("seals") secrets at rest, with a key that is kept outside the stores.
 //!
-//! `DATA/secret.key` (0600) is made at the first start and never leaves the folder by a backup of
-//! the stores: who has only the stores has no secret. AES-256-GCM with a random nonce; a sealed
-//! text begins with a version and a mark of its key, so that a wrong key is told from damage.
+//! `DATA/secret.key` (0600) is created at the first start and is not part of backups, so the stores
+//! alone reveal no secret. The cipher is AES-256-GCM with a random nonce. A ciphertext starts with
+//! a version and a key ID, which distinguishes a wrong key from corruption.
 //!
-//! What this module does not do: it knows not what it seals, and it does not rotate keys.
+//! This module does not interpret the plaintext or rotate keys.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -21,24 +21,24 @@ use zeroize::Zeroizing;
 
 use crate::store::{Seal, SealError};
 
-/// The key's file within the data folder.
+/// The name of the key file.
 pub const FILE: &str = "secret.key";
-/// What the file begins with; the key follows, in hexadecimal.
+/// The key file's prefix. The key follows in hexadecimal.
 const HEADER: &str = "vigilmon-secret-key-1 ";
 const KEY_LEN: usize = 32;
-/// No key file is longer than this.
+/// The maximum size of a key file, in bytes.
 const FILE_MAX: u64 = 256;
 
-/// The version of sealed texts.
+/// The version of the ciphertext format.
 const VERSION: u8 = 1;
-/// How many bytes of a digest of the key mark what it sealed.
+/// The key ID is this many bytes of the key's SHA-256 digest.
 const MARK_LEN: usize = 4;
 const NONCE_LEN: usize = 12;
 const TAG_LEN: usize = 16;
-/// Version, mark and nonce.
+/// The length of the version, key ID and nonce.
 const HEAD_LEN: usize = 1 + MARK_LEN + NONCE_LEN;
 
-/// Seals and opens; cheap to clone.
+/// The key that encrypts and decrypts secrets. Cheap to clone.
 #[derive(Clone)]
 pub struct SecretKey(Arc<Inner>);
 
@@ -51,51 +51,47 @@ struct Inner {
 /// Why the key cannot be used. Each message names the file and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
-    /// The file cannot be read or made.
+    /// The file cannot be read or created.
     #[error("cannot use {}: {}", .path.display(), volume::explain_unreadable(.path, .error))]
     File {
-        /// Which file.
         path: PathBuf,
-        /// What is wrong.
         error: io::Error,
     },
-    /// Other users, or a group that this process is not in, have access to it.
+    /// The file is accessible to other users, or to a group that this process is not in.
     #[error("{} is accessible to other users (mode {mode:03o}); run `chmod 600 {}`, or in \
          Kubernetes mount the Secret with `defaultMode: 0440` and set securityContext.fsGroup", .path.display(), .path.display())]
     Exposed {
-        /// Which file.
         path: PathBuf,
-        /// Its permissions.
+        /// The permission bits.
         mode: u32,
     },
-    /// It holds something else.
+    /// The file is not a Vigilmon key file.
     #[error("{} is not a Vigilmon key file; restore it from your copy of the keys (backups do not \
          include it)", .path.display())]
     Foreign {
-        /// Which file.
         path: PathBuf,
     },
 }
 
-/// Why a sealed text cannot be opened.
+/// A decryption error.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum OpenError {
-    /// Another key sealed it.
+    /// The ciphertext was encrypted with another key.
     #[error("it was encrypted with a different key; restore the {FILE} that belongs to this data")]
     OtherKey,
-    /// It was changed, or cut short.
+    /// The ciphertext was modified or truncated.
     #[error("it is corrupt; restore the data from a backup")]
     Damaged,
-    /// A later version sealed it.
+    /// The ciphertext has a newer format version.
     #[error("it uses encryption format {0}, which this version does not support; upgrade Vigilmon")]
     UnknownForm(u8),
 }
 
 impl SecretKey {
-    /// The key of a data folder; made when there is none.
+    /// Loads the key from a directory, or creates it if there is none.
     ///
     /// # Errors
-    /// The file cannot be used, is exposed, or is no key.
+    /// The file is inaccessible, exposed to other users, or not a key file.
     pub fn open(data: &Path) -> Result<Self, KeyError> {
         let path = data.join(FILE);
         match read(&path) {
@@ -110,26 +106,25 @@ impl SecretKey {
         }
     }
 
-    /// A key from its bytes.
     #[must_use]
     pub fn from_bytes(key: &[u8; KEY_LEN]) -> Self {
         let cipher = RandomizedNonceKey::new(&AES_256_GCM, key).expect("32 bytes are a key");
-        let mut mark = [0; MARK_LEN];
-        mark.copy_from_slice(&digest(&SHA256, key).as_ref()[..MARK_LEN]);
-        let deriving = hmac::Key::new(hmac::HMAC_SHA256, key);
+        let mut key_id = [0; MARK_LEN];
+        key_id.copy_from_slice(&digest(&SHA256, key).as_ref()[..MARK_LEN]);
+        let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, key);
         Self(Arc::new(Inner {
             cipher,
-            mark,
-            deriving,
+            mark: key_id,
+            deriving: hmac_key,
         }))
     }
 
-    /// Bytes that only holders of this key can make of a text, and that tell nothing of the key.
+    /// The HMAC-SHA256 of `purpose` under this key.
     pub(crate) fn derive(&self, purpose: &[u8]) -> Vec<u8> {
         hmac::sign(&self.0.deriving, purpose).as_ref().to_vec()
     }
 
-    /// Encrypts a secret. Twice the same secret gives two different texts.
+    /// Encrypts a secret. Each call returns a different ciphertext.
     #[must_use]
     pub fn seal(&self, plain: &[u8]) -> Vec<u8> {
         let mut sealed = vec![VERSION];
@@ -146,10 +141,10 @@ impl SecretKey {
         sealed
     }
 
-    /// Decrypts what this key sealed.
+    /// Decrypts a secret.
     ///
     /// # Errors
-    /// Another key sealed it, it was changed, or a later version sealed it.
+    /// The ciphertext is corrupt, or uses another key or a newer format.
     pub fn unseal(&self, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         match sealed.first() {
             Some(&VERSION) => {}
@@ -159,25 +154,25 @@ impl SecretKey {
         let (head, text) = sealed
             .split_at_checked(HEAD_LEN)
             .ok_or(OpenError::Damaged)?;
-        let (marked, nonce) = head.split_at(1 + MARK_LEN);
-        if marked[1..] != self.0.mark {
+        let (associated_data, nonce) = head.split_at(1 + MARK_LEN);
+        if associated_data[1..] != self.0.mark {
             return Err(OpenError::OtherKey);
         }
         let nonce: &[u8; NONCE_LEN] = nonce.try_into().map_err(|_| OpenError::Damaged)?;
         let mut text = Zeroizing::new(text.to_vec());
-        let opened = self
+        let decrypted = self
             .0
             .cipher
-            .open_in_place(nonce.into(), Aad::from(marked), &mut text);
-        let length = opened.map_err(|_| OpenError::Damaged)?.len();
+            .open_in_place(nonce.into(), Aad::from(associated_data), &mut text);
+        let length = decrypted.map_err(|_| OpenError::Damaged)?.len();
         text.truncate(length);
         Ok(text)
     }
 
-    /// Decrypts a text.
+    /// Decrypts a string.
     ///
     /// # Errors
-    /// As [`Self::unseal`]; and what was sealed is no text.
+    /// Like [`Self::unseal`], or the plaintext is not UTF-8.
     pub fn unseal_text(&self, sealed: &[u8]) -> Result<Zeroizing<String>, OpenError> {
         let plain = self.unseal(sealed)?;
         let text = std::str::from_utf8(&plain).map_err(|_| OpenError::Damaged)?;
@@ -191,8 +186,8 @@ impl Seal for SecretKey {
     }
 
     fn open(&self, sealed: &[u8]) -> Result<Vec<u8>, SealError> {
-        let opened = self.unseal(sealed);
-        let mut plain = opened.map_err(|error| SealError(error.to_string()))?;
+        let decrypted = self.unseal(sealed);
+        let mut plain = decrypted.map_err(|error| SealError(error.to_string()))?;
         Ok(std::mem::take(&mut *plain))
     }
 }

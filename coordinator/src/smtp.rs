@@ -1,7 +1,7 @@
-//! The operator's mail relay: how it is reached, and what it answers to each receiver of a mail.
+//! The SMTP client: server settings, sessions and per-recipient results.
 //!
-//! Mails are made by the notifier. The API asks the relay whether it can be reached, and which
-//! addresses it takes.
+//! Callers compose the emails. The API layer also uses the client to probe the server's
+//! reachability and SMTPUTF8 support.
 
 use std::time::Duration;
 
@@ -19,35 +19,35 @@ pub use relay::{Authorities, Encryption, Hello, Smtp, URL_FIELD};
 use session::UNUSABLE;
 pub(crate) use session::{Answers, NEEDS_UTF8, SendError, Session, Sessions};
 
-/// How long the relay may take to answer when it is only looked at.
+/// The timeout for probing the server.
 const REACH_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Smtp {
-    /// Whether the relay takes a connection and lets us in.
+    /// Checks that the server accepts a connection and the credentials.
     ///
     /// # Errors
-    /// Why not, in one line without secrets.
+    /// The cause, in one line without secrets.
     pub async fn reach(&self) -> Result<(), String> {
         self.takes_utf8().await.map(drop)
     }
 
-    /// Whether the relay takes addresses that are not ASCII before the `@` (SMTPUTF8).
+    /// Whether the server supports SMTPUTF8, which allows non-ASCII local parts.
     ///
     /// # Errors
-    /// It cannot be asked, and why, in one line without secrets.
+    /// The cause of a failed connection, in one line without secrets.
     pub async fn takes_utf8(&self) -> Result<bool, String> {
         let sessions = Sessions::new(self.clone()).map_err(|error| error.to_string())?;
-        let looking = async {
+        let probe = async {
             let session = sessions.open().await.map_err(|Failure { text, .. }| {
                 let cause = text.strip_prefix(UNUSABLE);
                 cause.map(str::to_owned).unwrap_or(text)
             })?;
-            let takes_utf8 = session.takes_utf8();
+            let supports_utf8 = session.takes_utf8();
             session.leave().await;
-            Ok(takes_utf8)
+            Ok(supports_utf8)
         };
-        let looked = tokio::time::timeout(REACH_PATIENCE, looking).await;
-        looked.unwrap_or_else(|_| Err(format!("no response within {}s", REACH_PATIENCE.as_secs())))
+        let result = tokio::time::timeout(REACH_PATIENCE, probe).await;
+        result.unwrap_or_else(|_| Err(format!("no response within {}s", REACH_PATIENCE.as_secs())))
     }
 }
 

@@ -13,7 +13,7 @@ use vigilmon_common::uptime::{DAY, Percent, Uptime};
 /// Defines [`Texts`]. A derived `Deserialize` for this many fields compiles to almost 1 MB of code.
 macro_rules! texts {
     ($($visibility:vis $name:ident,)*) => {
-        /// The texts of one language, by the names that they have in the file.
+        /// The texts of one language. Field names match the keys in the file.
         #[derive(Debug, Default)]
         pub(crate) struct Texts {
             $($visibility $name: String,)*
@@ -147,13 +147,12 @@ static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
 });
 
 impl Texts {
-    /// Those of a language.
     pub(crate) fn of(language: Language) -> &'static Self {
         &ALL[language.as_str()]
     }
 
-    /// The first line of a page that stands so, with the last word of an open notice. What is measured as
-    /// well or unknown says what the notice says; worse is said itself.
+    /// A page's headline. The status of an open notice overrides the measured status, unless that
+    /// is degraded or worse.
     pub(crate) fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
         match (measured, notice) {
             (PublicStatus::Down, _) => &self.all_down,
@@ -297,33 +296,33 @@ impl Texts {
     }
 
     /// The uptime, followed by the time under maintenance if there was any.
-    pub(crate) fn uptime(&self, whole: &Uptime, days: u32) -> String {
-        let uptime = self.observed_uptime(whole, days);
-        if whole.maintenance.is_zero() {
+    pub(crate) fn uptime(&self, totals: &Uptime, days: u32) -> String {
+        let uptime = self.observed_uptime(totals, days);
+        if totals.maintenance.is_zero() {
             return uptime;
         }
         let total = self
             .maintenance_total
-            .replace("{span}", &self.span(whole.maintenance));
+            .replace("{span}", &self.span(totals.maintenance));
         format!("{uptime} · {total}")
     }
 
     /// `99.95% uptime`, with the observed time if much of `days` is neither observed nor maintenance.
-    fn observed_uptime(&self, whole: &Uptime, days: u32) -> String {
-        let Some(share) = whole.uptime() else {
+    fn observed_uptime(&self, totals: &Uptime, days: u32) -> String {
+        let Some(share) = totals.uptime() else {
             return self.no_data.clone();
         };
-        let is_short = whole.observed + whole.maintenance < DAY * days * 9 / 10;
+        let is_short = totals.observed + totals.maintenance < DAY * days * 9 / 10;
         let text = if is_short {
             &self.uptime_in
         } else {
             &self.uptime
         };
         text.replace("{percent}", &self.percent(share))
-            .replace("{span}", &self.span(whole.observed))
+            .replace("{span}", &self.span(totals.observed))
     }
 
-    /// A length of time in its two largest units.
+    /// Formats a duration with at most two units.
     pub(crate) fn span(&self, span: Duration) -> String {
         let seconds = span.as_secs();
         let (minutes, hours) = (seconds / 60, seconds / 3600);

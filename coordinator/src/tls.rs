@@ -1,9 +1,10 @@
-//! TLS of the coordinator's servers: an authority of its own, made at the first start.
+//! The coordinator's built-in CA, created at the first start, and the server certificate that it
+//! issues.
 //!
-//! `DATA/ca.pem` is what agents and the CLI trust; `DATA/ca.key` (0600) signs the server's certificate.
-//! That one is kept in `DATA/server.pem` (0600) and made anew when its names or the authority are others.
-//! What names it has is `machine`'s. The operator's certificates and what a server shows are `server_tls`'s, the
-//! accept loop is `accept`'s.
+//! Agents and the CLI trust `DATA/ca.pem`. `DATA/ca.key` (0600) signs the server certificate, which
+//! is stored in `DATA/server.pem` (0600) and reissued when its names or the CA change. `machine`
+//! determines the names, `server_tls` selects between this certificate and the operator's, and
+//! `accept` runs the accept loop.
 
 use std::fs;
 use std::io;
@@ -28,55 +29,51 @@ pub(crate) use machine::host_name;
 pub use machine::server_names;
 pub use server_tls::{Certificate, CertificateError, ServerTls};
 
-/// The file of the authority's certificate within the data folder.
+/// The CA certificate's file in the data directory.
 pub const CA_FILE: &str = "ca.pem";
 pub(crate) const CA_KEY_FILE: &str = "ca.key";
-/// The file of the server's own certificate and its key.
+/// The file with the generated server certificate and its key.
 const SERVER_FILE: &str = "server.pem";
 /// Increment this when the server certificate's extensions change, so that stored ones are replaced.
 const SERVER_PROFILE: u32 = 2;
 
-/// The coordinator's authority cannot be used.
+/// The built-in CA cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read or written.
     #[error("cannot use {path}: {}", volume::explain_unreadable(.path, .error))]
     File {
-        /// Which.
         path: PathBuf,
-        /// What is wrong.
         error: io::Error,
     },
-    /// A file holds something else.
+    /// A file cannot be parsed.
     #[error(
         "{path} is corrupt: {error}; restore it from a backup, or delete ca.pem and ca.key to \
          create a new CA, and then give the new CA certificate to every agent and CLI client"
     )]
     Damaged {
-        /// Which.
         path: PathBuf,
-        /// What is wrong.
         error: String,
     },
-    /// No certificate could be made.
+    /// Certificate generation failed.
     #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
-    /// The certificate was refused.
+    /// rustls rejected the certificate.
     #[error("cannot use the certificate: {0}")]
     Refused(#[from] rustls::Error),
 }
 
-/// The coordinator's own authority.
+/// The coordinator's built-in CA.
 pub struct Authority {
     pem: String,
     key: KeyPair,
 }
 
 impl Authority {
-    /// The authority of a data folder; made when there is none.
+    /// Loads the CA from a data directory, or creates it.
     ///
     /// # Errors
-    /// A file cannot be read, written or understood.
+    /// A file cannot be read, written or parsed.
     pub fn open(data: &Path) -> Result<Self, TlsError> {
         let (cert_path, key_path) = (data.join(CA_FILE), data.join(CA_KEY_FILE));
         if !key_path.exists() && !cert_path.exists() {
@@ -89,7 +86,8 @@ impl Authority {
         };
         let key = KeyPair::from_pem(&key_pem).map_err(|e| damaged(&key_path, e.to_string()))?;
         if !cert_path.exists() {
-            // The first start, or one that was cut off before anybody could be given it.
+            // This is the first start, or that start was interrupted before writing the
+            // certificate.
             write(
                 &cert_path,
                 new_ca_certificate(&key_pem)?.pem().as_bytes(),
@@ -102,18 +100,18 @@ impl Authority {
         Ok(Self { pem, key })
     }
 
-    /// The authority's certificate: what the other end must trust.
+    /// The CA certificate, which clients must trust.
     #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
     }
 
-    /// The certificate that belongs to its key, in DER format, if the file contains one.
+    /// The certificate that matches the CA key, in DER format, if the file contains one.
     pub(crate) fn der(&self) -> Option<Vec<u8>> {
         certificate_for_key(&self.pem, &self.key)
     }
 
-    /// Its certificate and the public half of its key, however their files are encoded.
+    /// The CA's certificates and public key, independent of their file encoding.
     pub(crate) fn public_parts(&self) -> Vec<u8> {
         let certificates = vigilmon_runtime::tls::certificates(self.pem.as_bytes(), CA_FILE);
         let certificates = certificates.iter().flatten().flat_map(|one| one.iter());
@@ -123,34 +121,34 @@ impl Authority {
             .collect()
     }
 
-    /// The server's certificate for these names and addresses: the one of before while it is for the
-    /// same ones, else a new one in its place.
+    /// Returns the stored server certificate if it is for exactly these names and addresses.
+    /// Otherwise issues and stores a new one.
     ///
     /// # Errors
-    /// The certificate cannot be made or written.
+    /// The certificate cannot be created or written.
     pub fn kept_certificate(&self, data: &Path, names: &[String]) -> Result<Certificate, TlsError> {
         let path = data.join(SERVER_FILE);
-        // What stands before the blocks of a PEM file is for people; here also for the next start.
+        // PEM parsers ignore text before the first block. The next start compares this header.
         let authority = Sha256::digest(self.pem.as_bytes());
         let authority: String = authority.iter().map(|b| format!("{b:02x}")).collect();
-        let head = format!(
+        let header = format!(
             "Names: {}\nAuthority: {authority}\nProfile: {SERVER_PROFILE}\n",
             names.join(" ")
         );
-        if let Some(kept) = kept(&path, &head) {
+        if let Some(kept) = kept(&path, &header) {
             return Ok(kept);
         }
         let (cert, key) = self.sign(names)?;
-        let text = format!("{head}{}{}", cert.pem(), key.serialize_pem());
+        let text = format!("{header}{}{}", cert.pem(), key.serialize_pem());
         write(&path, text.as_bytes(), 0o600)?;
         tracing::info!(names = names.join(" "), "gRPC certificate created");
         served(&cert, &key)
     }
 
-    /// A new certificate for these names and addresses.
+    /// Issues a certificate for these names and addresses.
     ///
     /// # Errors
-    /// The certificate cannot be made.
+    /// The certificate cannot be created.
     pub fn certificate(&self, names: &[String]) -> Result<Certificate, TlsError> {
         let (cert, key) = self.sign(names)?;
         served(&cert, &key)
@@ -212,10 +210,10 @@ fn find_ca(pem: &str, der: &[u8]) -> Option<Vec<u8>> {
     in_file.find(|der| anchor(der).as_ref() == Some(&wanted))
 }
 
-/// The certificate in a file that begins so; one that is damaged is as good as none.
-fn kept(path: &Path, head: &str) -> Option<Certificate> {
+/// Loads the certificate if its file starts with `header`. A corrupt file counts as missing.
+fn kept(path: &Path, header: &str) -> Option<Certificate> {
     let text = fs::read_to_string(path).ok()?;
-    let pem = text.strip_prefix(head)?.as_bytes();
+    let pem = text.strip_prefix(header)?.as_bytes();
     let chain = vigilmon_runtime::tls::certificates(pem, SERVER_FILE).ok()?;
     let key = vigilmon_runtime::tls::private_key(pem, SERVER_FILE).ok()?;
     Certificate::new(chain, key).ok()
@@ -227,7 +225,7 @@ fn served(cert: &rcgen::Certificate, key: &KeyPair) -> Result<Certificate, TlsEr
     Ok(Certificate::new(vec![cert.der().clone()], key)?)
 }
 
-/// The authority's parameters; always the same, so that its certificate need not be parsed to sign.
+/// The CA's parameters. They are constant, so signing does not need to parse its certificate.
 fn params() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -253,7 +251,7 @@ fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), TlsError> {
     })
 }
 
-/// The names that a coordinator answers to: this machine's and those of its listener.
+/// The coordinator's basic names: loopback, `host` and the listen address.
 #[must_use]
 pub fn own_names(listen: SocketAddr, host: Option<String>) -> Vec<String> {
     let mut names = vec![

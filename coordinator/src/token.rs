@@ -1,7 +1,7 @@
-//! Tokens: random texts of which the digest is kept, by which they are looked up.
+//! Generates and hashes tokens, which are random strings that are stored and looked up by digest.
 //!
-//! Those of the API and of agents have 256 bits and are shown once. Those in ping URLs are short,
-//! for people copy them, and are kept sealed beside the digest, to be shown again.
+//! API and agent tokens have 256 bits and are shown once. Ping tokens are short, because users copy
+//! them, and are also stored encrypted so that they can be shown again.
 
 use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{GENERATED_TOKEN_LEN, PingToken};
@@ -11,20 +11,20 @@ use vigilmon_runtime::random;
 use crate::secret::SecretKey;
 use crate::store::PingKeyRecord;
 
-/// Before every token of the API.
+/// The prefix of API tokens.
 pub const API_PREFIX: &str = vigilmon_common::join_token::API_PREFIX;
-/// Before every token of agents.
+/// The prefix of agent tokens.
 pub const AGENT_PREFIX: &str = vigilmon_common::join_token::AGENT_PREFIX;
 
-/// Before a project's key in ping URLs by slug.
+/// The prefix of a project's key in slug-based ping URLs.
 pub const PING_KEY_PREFIX: &str = "pk_";
 
-/// A new token of ping URLs, and what is kept of it.
+/// Generates a ping token, and returns it with its stored form.
 #[must_use]
 pub fn for_pings(key: &SecretKey) -> (String, PingToken) {
     let text = random::alphanumeric::<GENERATED_TOKEN_LEN>();
-    let kept = seal_ping_token(&text, key);
-    (text, kept)
+    let stored = seal_ping_token(&text, key);
+    (text, stored)
 }
 
 /// The stored form of a ping token.
@@ -36,23 +36,23 @@ pub(crate) fn seal_ping_token(text: &str, key: &SecretKey) -> PingToken {
     }
 }
 
-/// A new key of a project in ping URLs by slug, and what is kept of it.
+/// Generates a project's ping key, and returns it with its stored form.
 #[must_use]
 pub fn project_key(key: &SecretKey) -> (String, PingKeyRecord) {
     let text = format!(
         "{PING_KEY_PREFIX}{}",
         random::alphanumeric::<GENERATED_TOKEN_LEN>()
     );
-    let kept = PingKeyRecord {
+    let stored = PingKeyRecord {
         digest: digest(&text),
         sealed: key.seal(text.as_bytes()),
         project: ProjectId::DEFAULT,
     };
-    (text, kept)
+    (text, stored)
 }
 
-/// What is kept of a token. Looking tokens up by it tells nothing through timing: who can steer
-/// the digest of a guess can break SHA-256.
+/// The SHA-256 digest of a token. Lookups by digest are safe from timing attacks, because
+/// controlling the digest of a guess requires breaking SHA-256.
 #[must_use]
 pub fn digest(text: &str) -> [u8; 32] {
     Sha256::digest(text.as_bytes()).into()
@@ -65,10 +65,10 @@ mod tests {
     #[test]
     fn a_token_of_pings_is_short_and_can_be_shown_again() {
         let key = SecretKey::from_bytes(&[7; 32]);
-        let (text, kept) = for_pings(&key);
-        assert_eq!((text.len(), kept.until), (GENERATED_TOKEN_LEN, None));
-        assert_eq!(kept.digest, digest(&text));
-        assert_eq!(*key.unseal_text(&kept.sealed).unwrap(), text);
+        let (text, stored) = for_pings(&key);
+        assert_eq!((text.len(), stored.until), (GENERATED_TOKEN_LEN, None));
+        assert_eq!(stored.digest, digest(&text));
+        assert_eq!(*key.unseal_text(&stored.sealed).unwrap(), text);
         assert_ne!(for_pings(&key).0, text);
     }
 

@@ -1,7 +1,8 @@
-//! Who is signed in to the dashboard: sign-in links and sessions, shared by the servers.
+//! The dashboard's sign-in links and token sessions, shared by the servers.
 //!
-//! A session rests on a token of the API, by its digest: it ends when the token is revoked or
-//! expires, and may never do more than the token. The sessions of accounts are stored by the engine.
+//! Each session is tied to an API token by its digest. It ends when the token is revoked or
+//! expires, and never has more privileges than the token. Account sessions are stored by the
+//! engine.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,13 +27,13 @@ pub struct Permissions {
 }
 
 impl Permissions {
-    /// As much as a token may do, or less.
+    /// Grants `role`, capped at the token's role.
     #[must_use]
     pub fn of(token: &ApiTokenRecord, role: Role) -> Self {
         let token_digest = token.digest;
         Self {
             token: token_digest,
-            // Roles are sorted from the one that may do most.
+            // Roles are ordered from most to least privileged.
             role: role.max(token.role),
             project: None,
         }
@@ -47,25 +48,25 @@ impl Permissions {
     }
 }
 
-/// The address that a link's secret makes.
+/// The URL of the sign-in link with this secret.
 #[must_use]
 pub fn link_url(public_url: &str, secret: &str) -> String {
     let base = public_url.trim_end_matches('/');
     format!("{base}/sign-in/{secret}")
 }
 
-/// Somebody who signed in, at one request.
+/// The authenticated user of a request.
 #[derive(Clone, Debug)]
 pub struct SignedIn {
     /// The token that the session is tied to. If an operator created the session's link for another
     /// project, `token.project` is that project.
     pub token: ApiTokenRecord,
-    /// What they may do.
+    /// The effective role.
     pub role: Role,
 }
 
 impl SignedIn {
-    /// As the audit log and transitions name them: by their token.
+    /// The name used in the audit log and in transitions: the token's label, or else its ID.
     #[must_use]
     pub fn name(&self) -> String {
         match self.token.label.as_str() {
@@ -74,14 +75,14 @@ impl SignedIn {
         }
     }
 
-    /// Whether they may change anything.
+    /// Whether the role allows changes.
     #[must_use]
     pub fn may_act(&self) -> bool {
         matches!(self.role, Role::Admin | Role::Editor)
     }
 }
 
-/// See the module; cheap to clone.
+/// A shared handle to the sign-in links, sessions and attempt limits. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct WebSessions(Arc<Mutex<Inner>>);
 
@@ -102,7 +103,7 @@ impl Default for Inner {
 }
 
 impl WebSessions {
-    /// Makes a link; its secret.
+    /// Creates a sign-in link and returns its secret.
     #[must_use]
     pub fn link(&self, permissions: Permissions, now: Time) -> String {
         let secret = random::token("");
@@ -112,10 +113,10 @@ impl WebSessions {
         secret
     }
 
-    /// Whether a link would let somebody in; it stays unused.
+    /// Validates a link without consuming it.
     ///
     /// # Errors
-    /// It would not.
+    /// The link is not valid.
     pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRefused> {
         self.lock().web_sessions.look(&token::digest(secret), now)
     }
@@ -126,10 +127,10 @@ impl WebSessions {
         self.lock().web_sessions.link_project(&digest)
     }
 
-    /// Follows a link; the secret of the session that begins.
+    /// Consumes a link, starts a session and returns the session's secret.
     ///
     /// # Errors
-    /// It lets nobody in.
+    /// The link is not valid.
     pub fn follow(&self, secret: &str, now: Time) -> Result<String, LinkRefused> {
         let permissions = self
             .lock()
@@ -138,7 +139,7 @@ impl WebSessions {
         Ok(self.begin(permissions, now))
     }
 
-    /// A session begins; its secret.
+    /// Starts a session and returns its secret.
     #[must_use]
     pub fn begin(&self, permissions: Permissions, now: Time) -> String {
         let secret = random::token("");
@@ -148,7 +149,7 @@ impl WebSessions {
         secret
     }
 
-    /// Who asks, if the session and its token are still good.
+    /// The session's user, if the session and its token are still valid.
     #[must_use]
     pub fn user(&self, secret: &str, engine: &Handle, now: Time) -> Option<SignedIn> {
         let digest = token::digest(secret);
@@ -169,20 +170,20 @@ impl WebSessions {
         Some(SignedIn { token, role })
     }
 
-    /// A session ends.
+    /// Ends a session.
     pub fn end(&self, secret: &str) {
         self.lock().web_sessions.end(&token::digest(secret));
     }
 
-    /// Whether a peer may try to sign in.
+    /// Checks a peer's sign-in rate limit.
     ///
     /// # Errors
-    /// It may not before this time has passed.
+    /// The time until the next attempt is allowed.
     pub fn may_try(&self, peer: IpAddr, now: Time) -> Result<(), Duration> {
         self.lock().attempts.may_try(peer, now)
     }
 
-    /// A peer tried and failed.
+    /// Records a failed sign-in attempt.
     pub fn failed(&self, peer: IpAddr, now: Time) {
         self.lock().attempts.failed(peer, now);
     }

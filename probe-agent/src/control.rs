@@ -1,4 +1,4 @@
-//! What a running agent can be asked and told by the process around it.
+//! Lets the host process test a running agent's liveness and reload its connection settings.
 
 use tokio::sync::{mpsc, oneshot};
 use vigilmon_common::redact::Secret;
@@ -6,41 +6,41 @@ use vigilmon_common::redact::Secret;
 use crate::link::{Dialer, InvalidLink};
 use crate::options::Options;
 
-/// Orders that wait for the runner; whoever brings more waits.
+/// The capacity of the command queue. Senders wait when it is full.
 pub(crate) const ORDERS_MAX: usize = 4;
 
-/// What the runner is asked and told.
+/// A command for the runner.
 #[derive(Debug)]
 pub(crate) enum Order {
-    /// Says that it is alive.
+    /// Requests a reply as proof of liveness.
     Answer(oneshot::Sender<()>),
-    /// Connects with this dialer, which presents this token, from now on.
+    /// Replaces the dialer and its token for future connections.
     Dial(Box<Dialer>, Secret),
 }
 
-/// The way to a running agent; cheap to clone.
+/// A handle for controlling a running agent. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Control(mpsc::Sender<Order>);
 
 impl Control {
-    pub(crate) const fn new(orders: mpsc::Sender<Order>) -> Self {
-        Self(orders)
+    pub(crate) const fn new(commands: mpsc::Sender<Order>) -> Self {
+        Self(commands)
     }
 
-    /// Whether the part that does the work still answers.
+    /// A liveness check: whether the runner still responds.
     pub async fn answers(&self) -> bool {
-        let (reply, answer) = oneshot::channel();
-        self.0.send(Order::Answer(reply)).await.is_ok() && answer.await.is_ok()
+        let (reply, response) = oneshot::channel();
+        self.0.send(Order::Answer(reply)).await.is_ok() && response.await.is_ok()
     }
 
-    /// Dials the coordinators with this token and these authorities from now on; a session that
-    /// stands goes on.
+    /// Uses the token and CAs in `options` for future connections. An established session
+    /// continues.
     ///
     /// # Errors
-    /// They cannot be used: all stays as it was.
+    /// The options are invalid. The previous ones stay in effect.
     pub async fn change(&self, options: &Options) -> Result<(), InvalidLink> {
         let dialer = Box::new(Dialer::new(options)?);
-        // An error says that the agent has ended.
+        // Sending fails only if the agent has stopped.
         let _ = self
             .0
             .send(Order::Dial(dialer, options.token.clone()))

@@ -1,7 +1,7 @@
-//! Flags, environment and file of the daemon, from what users write to [`Options`]: everything
-//! that is wrong is said at once.
+//! Parses the daemon's flags, environment variables and config file into [`Options`], and reports
+//! all problems together.
 //!
-//! A flag goes over its variable, that over the file, that over the default.
+//! Flags override environment variables, which override the config file and the defaults.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -114,19 +114,18 @@ pub struct Flags {
     pub health: bool,
 }
 
-/// What the environment adds to the flags. Passed in, so that tests need no process of their own.
+/// The process environment, injected so that tests do not need a separate process.
 #[derive(Clone, Debug, Default)]
 pub struct Surroundings {
     /// `VIGILMON_AGENT_TOKEN`.
     pub token: Option<String>,
-    /// The host's name.
     pub host_name: Option<String>,
     /// The first directory in systemd's `STATE_DIRECTORY`.
     pub state_directory: Option<PathBuf>,
 }
 
 impl Surroundings {
-    /// Of this process.
+    /// Reads the environment of the current process.
     #[must_use]
     pub fn of_process() -> Self {
         let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
@@ -139,29 +138,27 @@ impl Surroundings {
     }
 }
 
-/// What the flags say, checked.
+/// The validated configuration.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// What the agent is told.
     pub options: Options,
     /// The directory for local storage, if enabled.
     pub data: Option<PathBuf>,
-    /// Where metrics and probes are served, if anywhere.
+    /// The listen address for metrics and health probes, if enabled.
     pub metrics: Option<SocketAddr>,
-    /// What is logged.
+    /// A log level, or a list of `target=level` pairs.
     pub log_filter: String,
-    /// How.
     pub log_format: Format,
 }
 
 impl Flags {
-    /// Reads the file and makes a plan, or says everything that is wrong.
+    /// Reads the config file and validates the combined settings.
     ///
     /// # Errors
-    /// Something is missing, malformed or cannot be read.
-    pub fn check(&self, around: &Surroundings) -> Result<Plan, Problems> {
+    /// All settings that are missing, malformed or unreadable.
+    pub fn check(&self, env: &Surroundings) -> Result<Plan, Problems> {
         let file = self.config.as_deref().map(Settings::read);
-        check::check(self, around, file.unwrap_or_default())
+        check::check(self, env, file.unwrap_or_default())
     }
 }
 

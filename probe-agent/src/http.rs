@@ -1,5 +1,5 @@
-//! The agent's own probes and metrics, on a listener that only operators reach; and the question
-//! that a container asks it.
+//! Serves the agent's health probes and metrics on a listener for operators. Also contains the
+//! client for container health checks.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::Agent;
 use crate::metrics::Metrics;
 use crate::runner::Status;
 
-/// How long the answer to a container's question may take.
+/// The timeout of `--health`.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
@@ -35,7 +35,7 @@ struct Seen {
 
 /// Serves `/metrics`, `/health/live` and `/health/ready` of an agent until `tasks` stop.
 pub fn open(listener: TcpListener, agent: &Agent, tasks: &Supervisor) {
-    let seen = Seen {
+    let state = Seen {
         status: agent.status(),
         metrics: agent.metrics(),
     };
@@ -43,7 +43,7 @@ pub fn open(listener: TcpListener, agent: &Agent, tasks: &Supervisor) {
         .route("/metrics", get(metrics))
         .route("/health/live", get(live))
         .route("/health/ready", get(ready))
-        .with_state(seen);
+        .with_state(state);
     let stop = tasks.stop_token();
     tasks.spawn("HTTP server", Policy::BestEffort, async move {
         axum::serve(listener, router)
@@ -57,8 +57,8 @@ async fn live() -> impl IntoResponse {
     Json(serde_json::json!({ "status": "live" }))
 }
 
-async fn ready(State(seen): State<Seen>) -> impl IntoResponse {
-    if seen.status.borrow().connected {
+async fn ready(State(state): State<Seen>) -> impl IntoResponse {
+    if state.status.borrow().connected {
         return (
             StatusCode::OK,
             Json(serde_json::json!({ "status": "ready" })),
@@ -69,22 +69,22 @@ async fn ready(State(seen): State<Seen>) -> impl IntoResponse {
     (StatusCode::SERVICE_UNAVAILABLE, Json(body))
 }
 
-async fn metrics(State(seen): State<Seen>, request: HeaderMap) -> impl IntoResponse {
+async fn metrics(State(state): State<Seen>, request: HeaderMap) -> impl IntoResponse {
     let accept = request.get_all(ACCEPT).iter();
     let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
-    (headers, format.convert(seen.metrics.render()))
+    (headers, format.convert(state.metrics.render()))
 }
 
-/// Asks the agent whose listener this is whether it lives.
+/// Queries the liveness endpoint of the agent at `listen`.
 ///
 /// # Errors
-/// Nobody answers there, or not that it lives.
+/// The agent does not respond, or returns an error status.
 pub async fn ask(listen: SocketAddr) -> anyhow::Result<()> {
     let address = from_here(listen);
-    let asked = tokio::time::timeout(PATIENCE, status(address)).await;
-    let within = format!("no response from {address} within {}s", PATIENCE.as_secs());
-    let status = asked.context(within)??;
+    let result = tokio::time::timeout(PATIENCE, status(address)).await;
+    let timeout_message = format!("no response from {address} within {}s", PATIENCE.as_secs());
+    let status = result.context(timeout_message)??;
     anyhow::ensure!(status.is_success(), "{address} returned {status}");
     Ok(())
 }
@@ -121,7 +121,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_accept_header_selects_the_metrics_format() {
-        let seen = Seen {
+        let state = Seen {
             status: watch::channel(Status::default()).1,
             metrics: Arc::new(Metrics::new("eu-west")),
         };
@@ -138,7 +138,7 @@ mod tests {
             ),
         ] {
             let request = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
-            let response = metrics(State(seen.clone()), request).await.into_response();
+            let response = metrics(State(state.clone()), request).await.into_response();
             assert_eq!(response.headers()[CONTENT_TYPE], format.content_type());
             let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
             let body = String::from_utf8(body.unwrap().into()).unwrap();

@@ -52,19 +52,19 @@ pub struct Agent {
 /// Why an agent cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The coordinator cannot be reached with these options.
+    /// The connection settings are invalid.
     #[error(transparent)]
     Link(#[from] InvalidLink),
-    /// Checks cannot be made.
+    /// The checker cannot be initialized.
     #[error(transparent)]
     Checks(#[from] CheckerError),
 }
 
 impl Agent {
-    /// Starts an agent below `supervisor`, whose stop ends it in order.
+    /// Starts an agent under `supervisor`. Stopping the supervisor shuts it down gracefully.
     ///
     /// # Errors
-    /// Token or authorities cannot be used, or checks cannot be made.
+    /// The token or CAs are invalid, or the checker cannot be initialized.
     pub fn start(
         options: Options,
         clock: SharedClock,
@@ -102,10 +102,10 @@ impl Agent {
         Ok(agent)
     }
 
-    /// As [`Agent::start`], with checks made by `probe`.
+    /// Like [`Agent::start`], with `probe` running the checks.
     ///
     /// # Errors
-    /// Token or authorities cannot be used.
+    /// The token or CAs are invalid.
     pub fn start_with(
         options: Options,
         probe: impl Probe,
@@ -165,34 +165,33 @@ impl Agent {
         })
     }
 
-    /// What it counts.
     #[must_use]
     pub fn metrics(&self) -> Arc<Metrics> {
         Arc::clone(&self.metrics)
     }
 
-    /// What it can be asked and told.
+    /// A handle for liveness checks and configuration reloads.
     #[must_use]
     pub fn control(&self) -> Control {
         self.control.clone()
     }
 
-    /// How it stands, now and whenever that changes.
+    /// Subscribes to the agent's status.
     #[must_use]
     pub fn status(&self) -> watch::Receiver<Status> {
         self.status.clone()
     }
 
-    /// Waits until it will not connect any more, because it was replaced or revoked, and says
-    /// which; `None` when it ended otherwise.
+    /// Waits until the agent stops reconnecting because it was replaced or revoked, and returns the
+    /// reason. Returns `None` if it stopped for another reason.
     pub async fn left(&self) -> Option<Leave> {
         let mut status = self.status.clone();
         let status = status.wait_for(|status| status.left.is_some()).await;
         status.ok().and_then(|status| status.left)
     }
 
-    /// Ends it in order: no new checks, results flushed, stream closed. Bounded; returns whether
-    /// all came to an end by itself.
+    /// Shuts down gracefully: stops starting checks, flushes results and closes the stream. Returns
+    /// whether all tasks finished before the timeout.
     pub async fn stop(self) -> bool {
         self.tasks.shut_down(STOP_WITHIN * 2).await
     }

@@ -1,10 +1,10 @@
-//! The sockets under the session: dialling, the session's stream, the Backfill stream.
+//! The transport to the coordinator: connecting, the session stream and the backfill stream.
 //!
-//! Every stream has a number. What comes from a stream that the runner has given up carries the
-//! old number and is dropped there, so nothing has to be waited for when a stream is closed.
+//! Every stream is numbered. The runner discards events with the number of an abandoned stream, so
+//! closing a stream requires no waiting.
 //!
-//! # What this module does not do
-//! It decides nothing: when to connect, what to send and when to give up is the session's.
+//! This module makes no decisions. The session logic determines when to connect, what to send and
+//! when to give up.
 
 mod dial;
 mod streams;

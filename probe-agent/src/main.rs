@@ -1,4 +1,4 @@
-//! `vigilmon-agent`: the probe agent as a process of its own.
+//! The `vigilmon-agent` binary: startup, reload and shutdown of a standalone agent.
 
 use std::process::ExitCode;
 
@@ -26,8 +26,8 @@ fn main() -> ExitCode {
         );
     }
     let flags: Flags = environment::parse();
-    let around = Surroundings::of_process();
-    let plan = match flags.check(&around) {
+    let surroundings = Surroundings::of_process();
+    let plan = match flags.check(&surroundings) {
         Ok(plan) => plan,
         Err(problems) => return misused(&settings::complaint("vigilmon-agent", &problems)),
     };
@@ -38,8 +38,8 @@ fn main() -> ExitCode {
         Ok(logs) => logs,
         Err(invalid) => return misused(&format!("error: {invalid}\n")),
     };
-    // One thread: to wake others costs more than they would take over. It carries thousands of
-    // checks a second; beyond that a region has more agents.
+    // Single-threaded, because waking other threads costs more than it saves. One thread handles
+    // thousands of checks per second; larger regions add agents.
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(anyhow::Error::from);
     if flags.health {
@@ -51,7 +51,7 @@ fn main() -> ExitCode {
             }
         };
     }
-    let run = |runtime: Runtime| runtime.block_on(run(&flags, &around, plan, &logs));
+    let run = |runtime: Runtime| runtime.block_on(run(&flags, &surroundings, plan, &logs));
     match runtime.and_then(run) {
         Ok(code) => code,
         Err(error) => {
@@ -70,7 +70,7 @@ async fn ask(plan: &Plan) -> anyhow::Result<()> {
 
 async fn run(
     flags: &Flags,
-    around: &Surroundings,
+    surroundings: &Surroundings,
     plan: Plan,
     logs: &Logs,
 ) -> anyhow::Result<ExitCode> {
@@ -100,16 +100,16 @@ async fn run(
         async move { control.answers().await }
     });
     let control = agent.control();
-    let left = loop {
+    let leave_reason = loop {
         tokio::select! {
-            left = agent.left() => break left,
+            leave_reason = agent.left() => break leave_reason,
             () = stop.cancelled() => break None,
-            () = hangups.next() => reload(flags, around, &started_with, &control, logs).await,
+            () = hangups.next() => reload(flags, surroundings, &started_with, &control, logs).await,
         }
     };
     service::stopping();
     agent.stop().await;
-    if left.is_some() {
+    if leave_reason.is_some() {
         // The cause and the fix have been logged.
         return Ok(ExitCode::FAILURE);
     }
@@ -117,18 +117,17 @@ async fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Reads everything again and takes what may change while it runs; if anything is wrong, all stays
-/// as it was.
+/// Rereads the settings and applies the reloadable ones. On error, keeps the current settings.
 async fn reload(
     flags: &Flags,
-    around: &Surroundings,
+    surroundings: &Surroundings,
     started_with: &Options,
     control: &Control,
     logs: &Logs,
 ) {
     service::reloading();
     let changed = async {
-        let plan = flags.check(around)?;
+        let plan = flags.check(surroundings)?;
         let (old, new) = (started_with, &plan.options);
         // The coordinator would reject the new token, because region and name cannot be reloaded.
         anyhow::ensure!(

@@ -1,4 +1,4 @@
-//! What Prometheus may scrape of an agent. Label sets are bounded: outcomes are few.
+//! The agent's Prometheus metrics. All labels have bounded cardinality.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -20,20 +20,19 @@ struct OutcomeLabel {
 pub struct Metrics {
     registry: Registry,
     checks: Family<OutcomeLabel, Counter>,
-    /// Whether a session with a coordinator stands.
+    /// Whether a session with a coordinator is established.
     pub(crate) connected: Gauge,
-    /// Monitors that it checks.
+    /// Assigned monitors.
     pub(crate) monitors: Gauge,
-    /// Checks under way.
+    /// Checks in progress.
     pub(crate) running: Gauge,
     /// Results that the coordinator has not acknowledged yet.
     pub(crate) unacked: Gauge,
-    /// Results that were let go of since there was no room to keep them.
+    /// Results dropped because the buffer was full.
     pub(crate) dropped: Gauge,
 }
 
 impl Metrics {
-    /// All at zero.
     pub(crate) fn new(region: &str) -> Self {
         let mut registry = Registry::with_prefix("vigilmon");
         let version = ("version", env!("CARGO_PKG_VERSION").to_owned());
@@ -84,12 +83,11 @@ impl Metrics {
         }
     }
 
-    /// Counts a check.
     pub(crate) fn checked(&self, outcome: &'static str) {
         self.checks.get_or_create(&OutcomeLabel { outcome }).inc();
     }
 
-    /// The text that Prometheus reads.
+    /// Renders the metrics in the OpenMetrics text format.
     #[must_use]
     pub fn render(&self) -> String {
         let mut text = String::new();

@@ -1,4 +1,4 @@
-//! What an agent is told at its start, checked.
+//! The agent's validated startup options.
 
 use url::{Host, Url};
 use vigilmon_common::address::AddressPolicy;
@@ -8,28 +8,29 @@ use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 
-/// What an agent is told at its start.
+/// An agent's startup options.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Where its coordinators are: tried in turn until one answers.
+    /// Tried in order until one responds.
     pub coordinators: Coordinators,
-    /// Where it votes.
+    /// The region that the agent votes in.
     pub region: Region,
-    /// What it calls itself; with its token this makes its id, so a restart should keep it.
+    /// The name and the token determine the agent ID, so the name should be stable across restarts.
     pub name: Name,
-    /// What it shows to the coordinator.
+    /// Authenticates the agent to the coordinator.
     pub token: Secret,
-    /// The authorities that may vouch for a coordinator, in PEM form; `None`: the system's.
+    /// PEM CA certificates for verifying coordinators. `None` uses the system's CAs.
     pub ca: Option<Vec<u8>>,
-    /// Which addresses it may check.
+    /// The addresses that the agent may check.
     pub addresses: AddressPolicy,
-    /// How many checks run at once.
+    /// Concurrency limits for checks.
     pub limits: Limits,
-    /// Servers that tell a silent target from a blind agent.
+    /// Reference servers, which distinguish an unresponsive target from an agent without
+    /// connectivity.
     pub references: Vec<HostPort>,
 }
 
-/// The addresses of one or more coordinators, and the proxy that leads to them.
+/// The addresses of one or more coordinators, and the proxy for reaching them.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Coordinators {
     urls: Vec<Url>,
@@ -37,16 +38,15 @@ pub struct Coordinators {
     has_join_ca: bool,
 }
 
-/// An address that cannot be a coordinator's; the message says what would be one.
+/// An invalid coordinator address.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidCoordinator {
-    /// None was given.
+    /// No address was specified.
     #[error("at least one coordinator URL is required")]
     None,
-    /// Not a URL.
     #[error("`{0}` is not a valid URL")]
     NotAUrl(String),
-    /// Without TLS the token would be readable on the way.
+    /// Without TLS, the token would be sent in plaintext.
     #[error("`{0}` must use https to protect the agent token")]
     NotHttps(String),
     /// More than scheme, host and port.
@@ -55,10 +55,10 @@ pub enum InvalidCoordinator {
 }
 
 impl Coordinators {
-    /// Checks and takes addresses such as `https://coordinator.example.org:8441`.
+    /// Parses addresses such as `https://coordinator.example.org:8441`.
     ///
     /// # Errors
-    /// There is none, or one of them cannot be used.
+    /// The list is empty, or an address is invalid.
     pub fn parse<T: AsRef<str>>(texts: &[T]) -> Result<Self, InvalidCoordinator> {
         let urls: Result<Vec<_>, _> = texts.iter().map(|text| parse(text.as_ref())).collect();
         let urls = urls?;
@@ -91,7 +91,6 @@ impl Coordinators {
         self.has_join_ca
     }
 
-    /// The proxy settings.
     #[must_use]
     pub const fn proxy(&self) -> &ProxySettings {
         &self.proxy
@@ -115,7 +114,7 @@ fn parse(text: &str) -> Result<Url, InvalidCoordinator> {
     if plain {
         Ok(url)
     } else {
-        // The text may hold a password; the host does not.
+        // Report only the host, because the URL may contain a password.
         let host = url.host().unwrap_or(Host::Domain("")).to_string();
         Err(InvalidCoordinator::TooMuch(host))
     }

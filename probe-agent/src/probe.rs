@@ -1,4 +1,4 @@
-//! The seam between the runner and the checks: what one check is given and what it tells.
+//! The interface between the runner and the check implementations.
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -13,27 +13,26 @@ use vigilmon_common::schedule::CheckSpec;
 use vigilmon_common::time::Time;
 use vigilmon_common::trace::{CheckTrace, address_text};
 
-/// What one check saw. When it started is the runner's to say.
+/// The output of one check. The runner adds the start time.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Checked {
-    /// What it saw.
     pub outcome: Outcome,
-    /// How long the target took, where that is not the length of the check.
+    /// The target's response time, if it differs from the duration of the check.
     pub took: Option<Duration>,
-    /// Where the time went.
+    /// The duration of each phase.
     pub phases: Phases,
-    /// What else it saw; present for everything but a plain `Up`.
+    /// Diagnostic details. Present for everything but a plain `Up`.
     pub observation: Option<Box<Observation>>,
     /// The earliest expiry among the accepted certificates, or that of a domain registration.
     pub certificate: Option<Expiry>,
-    /// What it reached, whatever the outcome.
+    /// The server that the check reached, regardless of the outcome.
     pub trace: Option<Arc<CheckTrace>>,
-    /// The addresses that it tried, where none of them answered at all.
+    /// The attempted addresses, if none of them responded.
     pub unanswered: Vec<IpAddr>,
 }
 
 impl Checked {
-    /// An outcome with nothing else to tell.
+    /// An outcome without details.
     #[must_use]
     pub fn bare(outcome: Outcome) -> Self {
         Self {
@@ -91,18 +90,18 @@ impl Checked {
     }
 }
 
-/// Makes checks.
+/// Runs checks.
 pub trait Probe: Send + Sync + 'static {
-    /// Makes one check. It ends by itself within `timeout`, redirects included: that bound is part
-    /// of what a check means, and the outcome names the phase in which it was reached.
+    /// Runs one check. It must finish within `timeout`, including redirects. The timeout is part of
+    /// the check's definition, and the outcome reports the phase that timed out.
     fn check(&self, spec: &CheckSpec, timeout: Duration) -> impl Future<Output = Checked> + Send;
 
-    /// What it can do here. Monitors that need more are given to others.
+    /// The capabilities available on this host. Monitors that need others go to other agents.
     fn capabilities(&self) -> Vec<&'static str> {
         CAPABILITIES.to_vec()
     }
 
-    /// What is wrong with the agent itself; it goes with each pulse.
+    /// The agent's own faults, which are sent with each keepalive.
     fn faults(&self) -> Vec<Reason> {
         Vec::new()
     }

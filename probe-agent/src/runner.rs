@@ -1,8 +1,7 @@
-//! The runner: one task that owns the schedule and the session, and joins them to checks and
-//! sockets.
+//! The task that owns the scheduler and the session, and connects them to checks and sockets.
 //!
-//! `select` waits and changes nothing, `apply` changes and never waits. Checks are tasks, started
-//! when the scheduler says so; what they saw goes to the session, which says when it leaves.
+//! `select` waits without changing state, and `apply` changes state without waiting. The scheduler
+//! decides when a check task starts, and the session decides when its result is sent.
 
 mod checks;
 mod effects;
@@ -34,27 +33,27 @@ use crate::time::AgentClock;
 use checks::{Ended, Made, OVERDUE_EVERY, Underway};
 use warnings::Warnings;
 
-/// Events of streams that wait for the runner; a stream that fills this waits.
+/// Capacity of the stream event queue. Streams wait when it is full.
 const EVENTS_MAX: usize = 1024;
-/// How long an orderly end may take in all.
+/// Timeout for the entire graceful shutdown.
 pub(crate) const STOP_WITHIN: Duration = Duration::from_secs(5);
-/// How long it waits for checks under way; the rest is for their results.
+/// How long shutdown waits for running checks. The remaining time is for delivering results.
 const CHECKS_END_WITHIN: Duration = Duration::from_secs(3);
-/// How long the coordinator may take to close the stream once all is said.
+/// How long the coordinator may take to close the stream after the last message.
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
 
-/// How an agent stands, for those who started it.
+/// The status of a running agent.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Status {
-    /// A session with a coordinator stands.
+    /// Whether a session with a coordinator is established.
     pub connected: bool,
-    /// Monitors that it checks.
+    /// The number of assigned monitors.
     pub monitors: usize,
-    /// It will not connect any more, and why.
+    /// Why the agent has permanently stopped connecting, if it has.
     pub left: Option<Leave>,
 }
 
-/// What the runner is made of.
+/// The runner's dependencies and settings.
 pub(crate) struct Parts<P> {
     pub(crate) probe: P,
     pub(crate) clock: AgentClock,
@@ -82,11 +81,11 @@ pub(crate) struct Runner<P> {
     orders: mpsc::Receiver<Order>,
     scheduler: Scheduler,
     session: AgentEnd,
-    /// What the session wants done, in its order.
+    /// Session effects that are still to be performed, in order.
     wanted: VecDeque<agent::Effect>,
     checks: JoinSet<Made>,
     underway: HashMap<Id, Underway>,
-    /// Rings for a look at checks that do not end.
+    /// The timer for the next scan for hung checks.
     overdue: Pin<Box<Sleep>>,
     connection: Option<Connection>,
     backfill: Option<Backfill>,
@@ -99,7 +98,7 @@ pub(crate) struct Runner<P> {
     clock_lead_millis: i64,
 }
 
-/// What the runner waited for.
+/// The event that woke the runner.
 enum Turn {
     Link(Event),
     Checked(Ended),
@@ -112,7 +111,7 @@ enum Turn {
 
 impl<P: Probe> Runner<P> {
     pub(crate) fn new(parts: Parts<P>) -> Self {
-        let (report, events) = mpsc::channel(EVENTS_MAX);
+        let (event_sender, events) = mpsc::channel(EVENTS_MAX);
         let now = parts.clock.now();
         Self {
             probe: Arc::new(parts.probe),
@@ -134,7 +133,7 @@ impl<P: Probe> Runner<P> {
             backfill: None,
             streams: 0,
             events,
-            report,
+            report: event_sender,
             stopping: None,
             warnings: Warnings::default(),
             clock_lead_millis: 0,
@@ -143,8 +142,8 @@ impl<P: Probe> Runner<P> {
 
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         while !self.is_done() {
-            let turn = self.select(&stop).await;
-            self.apply(turn);
+            let wakeup = self.select(&stop).await;
+            self.apply(wakeup);
         }
         if let Some(storage) = self.storage.take() {
             storage.close(&self.session, self.clock.now().wall).await;
@@ -152,7 +151,7 @@ impl<P: Probe> Runner<P> {
         self.close().await;
     }
 
-    /// Chooses what to do next; changes nothing.
+    /// Waits for the next event without changing state.
     async fn select(&mut self, stop: &CancellationToken) -> Turn {
         let sleep = self.until_next_wake();
         tokio::select! {
@@ -175,28 +174,28 @@ impl<P: Probe> Runner<P> {
         let storage = storage.and_then(|storage| storage.next_wake(&self.session, now.wall));
         let storage = storage.map(|at| at.since(now.wall));
         let end = self.stopping.map(|since| after(since + STOP_WITHIN));
-        let patience = self.stopping.map(|since| after(since + CHECKS_END_WITHIN));
-        let patience = patience.filter(|left| !left.is_zero());
+        let checks_timeout = self.stopping.map(|since| after(since + CHECKS_END_WITHIN));
+        let checks_timeout = checks_timeout.filter(|left| !left.is_zero());
         let schedule = schedule.filter(|_| self.stopping.is_none());
-        [schedule, session, storage, end, patience]
+        [schedule, session, storage, end, checks_timeout]
             .into_iter()
             .flatten()
             .min()
             .unwrap_or(STOP_WITHIN)
     }
 
-    fn apply(&mut self, turn: Turn) {
-        match turn {
+    fn apply(&mut self, wakeup: Turn) {
+        match wakeup {
             Turn::Link(event) => self.link(event),
             Turn::Checked(ended) => {
                 let mut next = Some(ended);
-                // Checks that start together end soon after each other, and share this turn.
+                // Checks that start together tend to finish together, so handle them as a batch.
                 while let Some(ended) = next {
                     self.checked(ended);
                     next = self.checks.try_join_next_with_id();
                 }
             }
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             Turn::Ordered(Order::Answer(reply)) => drop(reply.send(())),
             Turn::Ordered(Order::Dial(dialer, token)) => {
                 let is_new = !self.dialer.has_token_of(&dialer);
@@ -204,7 +203,7 @@ impl<P: Probe> Runner<P> {
                 if is_new && let Some(storage) = &mut self.storage {
                     storage.change_token(&token);
                 }
-                // The present session stands by the former token, which may be revoked next.
+                // The current session uses the old token, which may be revoked next.
                 if is_new && self.connection.is_some() {
                     self.lost(Cause::Connection, "reconnecting with the new token");
                 }
@@ -237,31 +236,31 @@ impl<P: Probe> Runner<P> {
     }
 
     fn link(&mut self, event: Event) {
-        let of_session = self.connection.as_ref().map(|c| c.stream) == Some(event.stream);
-        let of_backfill = self.backfill.as_ref().map(|b| b.stream) == Some(event.stream);
+        let from_session = self.connection.as_ref().map(|c| c.stream) == Some(event.stream);
+        let from_backfill = self.backfill.as_ref().map(|b| b.stream) == Some(event.stream);
         match event.what {
-            Happened::Opened(client) if of_session => {
+            Happened::Opened(client) if from_session => {
                 if let Some(connection) = &mut self.connection {
                     connection.opened(client);
                 }
                 self.session(agent::Input::Connected);
             }
-            Happened::Received(message) if of_session => {
+            Happened::Received(message) if from_session => {
                 self.note(&message);
                 self.compare_clocks(&message);
                 self.session(agent::Input::Received(*message));
             }
-            Happened::Ended { cause, error } if of_session => self.lost(cause, &error),
-            Happened::BackfillAcked(ack) if of_backfill => {
+            Happened::Ended { cause, error } if from_session => self.lost(cause, &error),
+            Happened::BackfillAcked(ack) if from_backfill => {
                 self.session(agent::Input::BackfillAcked(ack));
             }
-            Happened::BackfillEnded(error) if of_backfill => {
+            Happened::BackfillEnded(error) if from_backfill => {
                 warn!(error, "backfill ended early");
                 self.backfill = None;
                 let jitter = random::fraction();
                 self.session(agent::Input::BackfillEnded { jitter });
             }
-            // Of a stream that was given up before.
+            // Events from an abandoned stream.
             Happened::Opened(_)
             | Happened::Received(_)
             | Happened::Ended { .. }
@@ -270,7 +269,7 @@ impl<P: Probe> Runner<P> {
         }
     }
 
-    /// Says in the log what operators look for.
+    /// Logs the start and the announced end of a session.
     fn note(&self, message: &CoordinatorMessage) {
         let coordinator = self.connection.as_ref().map(|c| c.coordinator.as_str());
         match message {
@@ -290,8 +289,8 @@ impl<P: Probe> Runner<P> {
         if let CoordinatorMessage::Welcome(Welcome { clock, .. })
         | CoordinatorMessage::Pulse { clock } = message
         {
-            let ours = self.clock.system_time().as_millis();
-            self.clock_lead_millis = ours.saturating_sub(clock.as_millis());
+            let local_millis = self.clock.system_time().as_millis();
+            self.clock_lead_millis = local_millis.saturating_sub(clock.as_millis());
         }
     }
 
@@ -339,7 +338,7 @@ impl<P: Probe> Runner<P> {
         });
     }
 
-    /// Whether an orderly end has nothing to wait for any more.
+    /// Whether a graceful shutdown has nothing left to wait for.
     fn is_done(&self) -> bool {
         let Some(since) = self.stopping else {
             return false;
@@ -351,7 +350,7 @@ impl<P: Probe> Runner<P> {
         waited >= STOP_WITHIN || (checks_ended && settled)
     }
 
-    /// Closes the stream so that what was said is read.
+    /// Closes the stream gracefully, so that the coordinator reads all sent messages.
     async fn close(mut self) {
         self.checks.abort_all();
         let Some(mut connection) = self.connection.take() else {

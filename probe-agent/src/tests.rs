@@ -1,4 +1,4 @@
-//! The agent against a coordinator that a test leads, over real TLS and gRPC.
+//! Tests the agent against a scripted coordinator, over real TLS and gRPC.
 
 pub(crate) mod fake;
 mod sessions;

@@ -1,7 +1,7 @@
-//! The agent's clock: the wall clock at its start, carried on by monotonic time.
+//! The agent's clock: the wall clock at startup plus the elapsed monotonic time.
 //!
-//! It never steps, so ages that the agent reports are right whatever happens to the wall clock;
-//! how far it is off shows in every pulse, and the coordinator corrects for it.
+//! It never steps, so reported ages are correct even if the wall clock changes. Every keepalive
+//! reveals its offset, which the coordinator corrects for.
 
 use vigilmon_common::schedule::Now;
 use vigilmon_common::time::Time;

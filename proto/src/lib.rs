@@ -1,8 +1,8 @@
 //! Vigilmon's protocol: code generated from the `.proto` files, and conversions between messages
-//! and the domain.
+//! and domain types.
 //!
-//! Wire types stop at the door: what is absent, unknown or malformed in a message is refused when
-//! it is converted, and nothing behind that sees an `Option` that must not be empty.
+//! Wire types stop at the API boundary. Conversion rejects missing, unknown and malformed values,
+//! so inner code never sees an `Option` for a required field.
 
 use std::sync::LazyLock;
 
@@ -26,7 +26,7 @@ pub mod v1 {
     tonic::include_proto!("vigilmon.v1");
 }
 
-/// What the coordinator's stores keep.
+/// The records in the coordinator's stores.
 pub mod store {
     /// The first layout of stored records.
     pub mod v1 {

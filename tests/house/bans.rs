@@ -1,11 +1,12 @@
-//! `deny.toml`, held without cargo-deny: licences, bans, versions and sources of what is built.
+//! Enforces `deny.toml` without cargo-deny: the licenses, bans, versions and sources of
+//! dependencies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::files;
 use crate::none;
 
-/// Of these only one version may exist: their types cross our own borders.
+/// Crates that must have a single version, because their types cross our crate boundaries.
 const ONE_VERSION: &[&str] = &[
     "aws-lc-rs",
     "axum",
@@ -148,8 +149,8 @@ fn entries<'a>(rules: &'a toml::Table, list: &str) -> BTreeMap<&'a str, &'a str>
         .collect()
 }
 
-/// Everything that is built here: name → version → licence. Cargo's metadata would also list what
-/// only a disabled feature would need.
+/// All built crates: name → version → license. `cargo metadata` would also list the dependencies of
+/// disabled features.
 fn built() -> BTreeMap<String, BTreeMap<String, String>> {
     let tree = files::cargo(&[
         "tree",
@@ -182,7 +183,7 @@ fn built() -> BTreeMap<String, BTreeMap<String, String>> {
     built
 }
 
-/// Whether an SPDX expression can be met with the allowed licences.
+/// Whether the allowed licenses satisfy an SPDX expression.
 fn allowed(expression: &str, allow: &BTreeSet<&str>) -> bool {
     let spaced = expression
         .replace('(', " ( ")

@@ -1,10 +1,10 @@
-//! The repository's files, and Rust sources as syntax trees.
+//! Reads the repository's files, Rust syntax trees and Cargo metadata.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Entries that hold nothing of ours.
+/// Generated and third-party directories.
 const FOREIGN: &[&str] = &[".git", "target", "vigilmon-data", ".venv", "__pycache__"];
 
 /// The repository's root.
@@ -14,9 +14,8 @@ pub(crate) fn root() -> &'static Path {
 
 /// A text file of the repository.
 pub(crate) struct File {
-    /// Its path below the root, with `/`.
+    /// Relative to the repository root, with `/` separators.
     pub(crate) path: String,
-    /// What it says.
     pub(crate) text: String,
 }
 
@@ -37,8 +36,8 @@ pub(crate) fn all() -> Vec<File> {
     files
 }
 
-fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("the repository can be read") {
+fn walk(directory: &Path, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).expect("the repository can be read") {
         let entry = entry.expect("the repository can be read");
         let kind = entry.file_type().expect("the repository can be read");
         if FOREIGN.iter().any(|name| entry.file_name() == *name) {
@@ -58,7 +57,7 @@ pub(crate) fn rust() -> impl Iterator<Item = File> {
 }
 
 impl File {
-    /// Whether it is a test as a whole: a sibling `tests.rs`, or below a `tests` folder.
+    /// Whether the whole file is test code.
     pub(crate) fn is_test(&self) -> bool {
         self.path.ends_with("/tests.rs")
             || self.path.ends_with("/testkit.rs")
@@ -68,13 +67,12 @@ impl File {
             || self.path.contains("/benches/")
     }
 
-    /// Its syntax tree.
     pub(crate) fn parse(&self) -> syn::File {
         syn::parse_file(&self.text).unwrap_or_else(|e| panic!("{}: {e}", self.path))
     }
 }
 
-/// Whether the attributes say `#[cfg(test)]`.
+/// Whether the attributes include `#[cfg(test)]`.
 pub(crate) fn is_for_tests(attributes: &[syn::Attribute]) -> bool {
     attributes.iter().any(|attribute| {
         attribute.path().is_ident("cfg")
@@ -85,37 +83,37 @@ pub(crate) fn is_for_tests(attributes: &[syn::Attribute]) -> bool {
     })
 }
 
-/// What a cargo command prints; it works on what is already there.
+/// Runs a Cargo command in the repository and returns its stdout.
 pub(crate) fn cargo(arguments: &[&str]) -> String {
-    let done = Command::new(env!("CARGO"))
+    let output = Command::new(env!("CARGO"))
         .args(arguments)
         .current_dir(root())
         .output()
         .expect("cargo can be started");
-    let said = String::from_utf8_lossy(&done.stderr);
-    assert!(done.status.success(), "cargo {arguments:?}: {said}");
-    String::from_utf8(done.stdout).expect("cargo prints UTF-8")
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "cargo {arguments:?}: {stderr}");
+    String::from_utf8(output.stdout).expect("cargo prints UTF-8")
 }
 
 /// `cargo metadata` for this machine's platform.
 pub(crate) fn metadata() -> serde_json::Value {
     let host = host();
-    let said = cargo(&[
+    let output = cargo(&[
         "metadata",
         "--format-version=1",
         "--locked",
         "--filter-platform",
         &host,
     ]);
-    serde_json::from_str(&said).expect("cargo metadata prints JSON")
+    serde_json::from_str(&output).expect("cargo metadata prints JSON")
 }
 
 fn host() -> String {
-    let said = Command::new("rustc")
+    let output = Command::new("rustc")
         .arg("-vV")
         .output()
         .expect("rustc can be started");
-    let said = String::from_utf8(said.stdout).expect("rustc prints UTF-8");
-    let host = said.lines().find_map(|line| line.strip_prefix("host: "));
+    let output = String::from_utf8(output.stdout).expect("rustc prints UTF-8");
+    let host = output.lines().find_map(|line| line.strip_prefix("host: "));
     host.expect("rustc names its host").to_owned()
 }

@@ -1,11 +1,11 @@
-//! Arrows point one way: between the packages, and inside the coordinator.
+//! Enforces the direction of dependencies between packages and between the coordinator's modules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::files;
 use crate::none;
 
-/// Which packages of ours a package may depend on. Tests may depend on all.
+/// The workspace packages that each package may depend on. Test packages may depend on all.
 const ARROWS: &[(&str, &[&str])] = &[
     ("vigilmon-common", &[]),
     ("vigilmon-runtime", &["vigilmon-common"]),
@@ -38,7 +38,7 @@ const TEST_PACKAGES: &[&str] = &[
     "vigilmon-tests",
 ];
 
-/// All that the domain core may know of the world.
+/// The allowed direct dependencies of the domain core.
 const CORE_MAY_USE: &[&str] = &[
     "base64",
     "icu_normalizer",
@@ -59,12 +59,12 @@ const CORE_MAY_USE: &[&str] = &[
     "uuid",
 ];
 
-/// What must not even come to the core by way of another library.
+/// Crates that the core must not depend on, even transitively.
 const CORE_NEVER: &[&str] = &[
     "tokio", "tonic", "prost", "hyper", "axum", "tracing", "rand", "rustls", "sled", "fjall",
 ];
 
-/// Which parts of the coordinator a part must not name.
+/// For each coordinator module, the modules that it must not use.
 const PARTS: &[(&str, &[&str])] = &[
     (
         "grpc",
@@ -85,7 +85,7 @@ const PARTS: &[(&str, &[&str])] = &[
     ("engine", &["api", "app", "grpc", "http"]),
 ];
 
-/// Storage engines, each known to one file only.
+/// Storage engines, each of which only one file may use.
 const ENGINES: &[&str] = &["sled", "fjall", "tokio_postgres"];
 /// The agent uses the PostgreSQL client to log in to a target, not for storage.
 const POSTGRES_CHECK: (&str, &str) = ("tokio_postgres", "probe-agent/src/check/sql/postgres.rs");
@@ -227,7 +227,7 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
     none("use a context of the API layer instead:", &findings);
 }
 
-/// Our packages and what each depends on, tests and build scripts left out.
+/// The workspace packages and their dependencies, excluding dev and build dependencies.
 fn ours() -> BTreeMap<String, BTreeSet<String>> {
     let metadata = files::metadata();
     let packages = metadata["packages"].as_array().expect("it lists packages");
@@ -256,7 +256,7 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
         .map(|line| line.split("//").next().unwrap_or_default())
 }
 
-/// Whether the line names a path that begins with this crate.
+/// Whether the line contains a path that begins with this crate.
 fn names_path(line: &str, name: &str) -> bool {
     line.match_indices(name).any(|(at, _)| {
         let before = line[..at].chars().next_back();
@@ -268,7 +268,7 @@ fn names_path(line: &str, name: &str) -> bool {
     })
 }
 
-/// Whether the line names this part of its own crate, also in a braced import.
+/// Whether the line refers to this module of its own crate, including in a braced import.
 fn names_part(line: &str, part: &str) -> bool {
     let direct = format!("crate::{part}");
     line.match_indices(&direct).any(|(at, _)| {

@@ -1,8 +1,8 @@
-//! The house rules: what `ARCHITECTURE.md`, `CONTRIBUTING.md` and `deny.toml` say about the code,
-//! held by tests instead of good will.
+//! Repository checks: tests that enforce the rules in `ARCHITECTURE.md`, `CONTRIBUTING.md` and
+//! `deny.toml`.
 //!
-//! Each rule reads the repository as it lies there and lists every place that breaks it, so that
-//! one run shows all of them. Nothing of Vigilmon is started here.
+//! Each check reads the working tree and reports all violations in one run. No check starts
+//! Vigilmon.
 
 mod bans;
 mod compilation;
@@ -12,7 +12,7 @@ mod links;
 mod style;
 mod text;
 
-/// Fails with every finding, one a line.
+/// Fails if there are findings, and prints one per line.
 #[track_caller]
 fn none(rule: &str, findings: &[String]) {
     assert!(findings.is_empty(), "{rule}\n  {}\n", findings.join("\n  "));

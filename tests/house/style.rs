@@ -1,4 +1,4 @@
-//! How the code reads, as far as a machine can tell: names of tests, log messages.
+//! Style checks for test names, ignored tests and log messages.
 
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
@@ -31,7 +31,7 @@ fn log_messages_are_constant_lower_case_and_without_full_stop() {
     );
 }
 
-/// What one kind of look found in all files.
+/// Collects one category of findings from all Rust files.
 fn look(kind: fn(&mut Findings) -> &mut Vec<String>) -> Vec<String> {
     let mut all = Vec::new();
     for file in files::rust() {
@@ -114,7 +114,7 @@ impl<'ast> Visit<'ast> for Findings {
     }
 }
 
-/// Judges the arguments of a logging macro.
+/// Validates the arguments of a logging macro.
 fn judge(arguments: &TokenStream) -> Result<(), String> {
     let Some(message) = message(arguments) else {
         return Err("no message".to_owned());
@@ -132,7 +132,7 @@ fn judge(arguments: &TokenStream) -> Result<(), String> {
     Ok(())
 }
 
-/// The message: the last argument, when it is a string by itself.
+/// The last argument, if it is a string literal.
 fn message(arguments: &TokenStream) -> Option<String> {
     let mut last = Vec::new();
     for tree in arguments.clone() {
@@ -142,7 +142,7 @@ fn message(arguments: &TokenStream) -> Option<String> {
         }
     }
     if last.is_empty() {
-        // A comma behind the last argument.
+        // A trailing comma.
         let tokens: Vec<TokenTree> = arguments.clone().into_iter().collect();
         let without = tokens[..tokens.len().saturating_sub(1)]
             .iter()

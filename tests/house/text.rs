@@ -1,12 +1,12 @@
-//! What no file of the project says: leftovers, and places on the machine that it was written on.
+//! Text checks: no markers of unfinished work, machine-specific paths or untested fault points.
 
 use crate::files;
 use crate::none;
 
-/// Words for work that is not done.
+/// Markers of unfinished work.
 const LEFTOVERS: &[&str] = &["TODO", "FIXME", "XXX", "HACK"];
 
-/// Files that others write: they name what they must.
+/// Generated and third-party files, which are exempt.
 const FOREIGN: &[&str] = &["Cargo.lock", "LICENSE"];
 
 #[test]
@@ -27,12 +27,12 @@ fn nothing_is_left_for_later() {
 
 #[test]
 fn no_file_names_a_place_on_somebodys_machine() {
-    let places = ["work", "root", "home"].map(|folder| format!("/{folder}/"));
+    let prefixes = ["work", "root", "home"].map(|directory| format!("/{directory}/"));
     none(
         "paths are relative, or of the system's own folders:",
         &lines_with(|line| {
-            places.iter().any(|place| {
-                line.match_indices(place.as_str()).any(|(at, _)| {
+            prefixes.iter().any(|prefix| {
+                line.match_indices(prefix.as_str()).any(|(at, _)| {
                     let before = line[..at].chars().next_back();
                     before.is_none_or(|c| " \"'`=(:".contains(c))
                 })
@@ -82,14 +82,14 @@ fn every_fault_point_is_passed_by_a_test() {
     let suites = suites.map(|name| format!("tests/tests/e2e/{name}"));
     let suites = files::rust().filter(|file| suites.contains(&file.path));
     let suite: String = suites.map(|file| file.text).collect();
-    let take_over = files::rust().find(|file| file.path.ends_with("cluster/take_over.rs"));
-    let take_over = take_over.expect("it is there").text;
+    let failover = files::rust().find(|file| file.path.ends_with("cluster/take_over.rs"));
+    let failover = failover.expect("it is there").text;
     let sources = files::rust().filter(|file| !file.path.starts_with("tests/"));
     let findings: Vec<String> = sources
         .flat_map(|file| named(&file.text, "fault::point(\""))
         .filter(|point| {
             !suite.contains(&format!(": \"{point}\" "))
-                || !take_over.contains(&format!(": \"{point}\","))
+                || !failover.contains(&format!(": \"{point}\","))
         })
         .collect();
     none(
@@ -98,7 +98,7 @@ fn every_fault_point_is_passed_by_a_test() {
     );
 }
 
-/// `path:line: text` of each line that is so.
+/// `path:line: text` for each matching line.
 fn lines_with(is_so: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
     let files = files::all()
         .into_iter()

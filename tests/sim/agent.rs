@@ -1,4 +1,5 @@
-//! An agent: the product's `Scheduler` and `AgentEnd`, with checks that see what the world's faults say.
+//! A simulated agent: the product's `Scheduler` and `AgentEnd`, with check outcomes determined by
+//! the active faults.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ use crate::world::{BEGIN, millis, secs};
 
 /// The longest graceful shutdown, as in the product's runner.
 pub(crate) const STOP_WITHIN: Duration = secs(5);
-/// The part of it in which running checks may finish.
+/// How long shutdown waits for running checks.
 const CHECKS_END_WITHIN: Duration = secs(3);
 
 struct Agent {
@@ -35,7 +36,7 @@ struct Agent {
     number: usize,
     region: usize,
     dice: Dice,
-    /// What its wall clock would have shown at the beginning.
+    /// The agent's wall clock at the start of the simulation.
     clock: Time,
     scheduler: Scheduler,
     session: AgentEnd,
@@ -57,12 +58,12 @@ struct Underway {
 
 /// Runs an agent, and starts it again after each kill or shutdown.
 pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
-    let mut dice = Dice(sim.world.seed.rotate_left(16) ^ agent as u64);
+    let mut rng = Dice(sim.world.seed.rotate_left(16) ^ agent as u64);
     let (killed, stopped) = (Kind::AgentKilled { agent }, Kind::AgentStopped { agent });
     let faults = sim.world.faults.iter();
     for end in faults.filter(|fault| fault.kind == killed || fault.kind == stopped) {
         if sim.now() < end.at {
-            let mut process = Agent::new(&sim, agent, &mut dice);
+            let mut process = Agent::new(&sim, agent, &mut rng);
             let _ = timeout_at(sim.instant(end.at), process.run()).await;
             // A frozen process cannot handle the signal, so it is killed.
             if end.kind == stopped && !sim.is_active(Kind::AgentFrozen { agent }) {
@@ -71,7 +72,7 @@ pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
         }
         sim.sleep_until(end.until).await;
     }
-    let mut process = Agent::new(&sim, agent, &mut dice);
+    let mut process = Agent::new(&sim, agent, &mut rng);
     tokio::select! {
         biased;
         () = sim.stop_signals[agent].notified() => {}
@@ -83,13 +84,14 @@ pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
 }
 
 impl Agent {
-    fn new(sim: &Arc<Sim>, number: usize, dice: &mut Dice) -> Self {
+    fn new(sim: &Arc<Sim>, number: usize, rng: &mut Dice) -> Self {
         let region = sim.world.agents[number];
-        // A wrong clock moves the slots; these are wrong by whole intervals, so that regions stay evenly spread.
-        let clock = BEGIN.moved(dice.pick(&[0, 0, 0, -7_200_000, 3_600_000]));
+        // Clock skew shifts the schedule. These offsets are whole intervals, so regions stay evenly
+        // staggered.
+        let clock = BEGIN.moved(rng.pick(&[0, 0, 0, -7_200_000, 3_600_000]));
         let settings = Settings {
             name: Name::parse(&format!("a{number}")).unwrap(),
-            boot: BootId::from_bytes(dice.id()),
+            boot: BootId::from_bytes(rng.id()),
             build: String::new(),
             capabilities: Vec::new(),
             region: sim.world.regions[region].clone(),
@@ -104,7 +106,7 @@ impl Agent {
             sim: sim.clone(),
             number,
             region,
-            dice: Dice(dice.number()),
+            dice: Dice(rng.number()),
             clock,
             scheduler: Scheduler::new(limits),
             session: AgentEnd::new(settings, clock + sim.now()),
@@ -317,36 +319,36 @@ impl Agent {
                     .iter()
                     .filter(|other| other.run.monitor == run.monitor);
                 self.load.started(&self.sim, &run, overlapping.count());
-                let (saw, takes) = self.look(&run);
+                let (observed, duration) = self.look(&run);
                 self.underway.push(Underway {
                     run,
                     ticket,
                     started,
-                    ends: started + takes,
-                    saw,
+                    ends: started + duration,
+                    saw: observed,
                 });
             }
         }
     }
 
-    /// The truth in this region: what a check that starts now sees, and how long it takes.
+    /// The outcome and duration of a check that starts now in this region.
     fn look(&mut self, run: &DueRun) -> (Saw, Duration) {
-        let (sim, here) = (&self.sim, self.region);
+        let (sim, own_region) = (&self.sim, self.region);
         let target = sim.world.host(sim.world.monitor(run.monitor));
-        let answer = self.dice.span(millis(150));
-        if sim.world.declines(here, run.check.kind.host()) {
-            return (Saw::Denied, answer);
+        let latency = self.dice.span(millis(150));
+        if sim.world.declines(own_region, run.check.kind.host()) {
+            return (Saw::Denied, latency);
         }
-        let mut seen = (Saw::Up, answer);
+        let mut result = (Saw::Up, latency);
         for fault in sim.active() {
-            seen = match fault.kind {
-                Kind::Blind { region } if region == here && sim.world.has_references => {
+            result = match fault.kind {
+                Kind::Blind { region } if region == own_region && sim.world.has_references => {
                     return (Saw::Blind, run.timeout + secs(2));
                 }
-                Kind::Blind { region } if region == here => return (Saw::Down, run.timeout),
-                Kind::Broken { region } if region == here => (Saw::Down, answer),
+                Kind::Blind { region } if region == own_region => return (Saw::Down, run.timeout),
+                Kind::Broken { region } if region == own_region => (Saw::Down, latency),
                 Kind::LostAnswers { region, percent }
-                    if region == here && self.dice.percent(percent) =>
+                    if region == own_region && self.dice.percent(percent) =>
                 {
                     (Saw::Down, run.timeout)
                 }
@@ -354,40 +356,40 @@ impl Agent {
                     host,
                     region,
                     silent,
-                } if host == target && region.is_none_or(|it| it == here) => {
-                    (Saw::Down, if silent { run.timeout } else { answer })
+                } if host == target && region.is_none_or(|it| it == own_region) => {
+                    (Saw::Down, if silent { run.timeout } else { latency })
                 }
                 Kind::Flapping { host, period }
                     if host == target
                         && (sim.now() - fault.at).div_duration_f64(period).fract() < 0.5 =>
                 {
-                    (Saw::Down, answer)
+                    (Saw::Down, latency)
                 }
                 _ => continue,
             };
         }
-        seen
+        result
     }
 
     fn finish_checks(&mut self) {
         let now = self.sim.now();
-        while let Some(place) = self.underway.iter().position(|check| check.ends <= now) {
+        while let Some(index) = self.underway.iter().position(|check| check.ends <= now) {
             let Underway {
                 run,
                 mut ticket,
                 started,
-                saw,
+                saw: observed,
                 ..
-            } = self.underway.remove(place);
+            } = self.underway.remove(index);
             let (agent, monitor) = (self.number, self.sim.world.monitor(run.monitor));
             self.sim.trace(format_args!(
-                "m{monitor} a{agent} saw {saw:?} at {started:?}"
+                "m{monitor} a{agent} saw {observed:?} at {started:?}"
             ));
             self.sim.record().monitors[monitor].checks[agent]
-                .push(Check::new(&run, started, now, saw));
+                .push(Check::new(&run, started, now, observed));
             self.sim.changed.notify_waiters();
-            self.is_blind |= saw == Saw::Blind;
-            let outcome = match saw {
+            self.is_blind |= observed == Saw::Blind;
+            let outcome = match observed {
                 Saw::Up => Outcome::Up,
                 Saw::Blind if !self.sim.has(Defect::ReferencesIgnored) => {
                     Outcome::Inconclusive(Reason::new(ReasonCode::AgentBlind, ""))

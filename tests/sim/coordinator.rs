@@ -1,4 +1,5 @@
-//! A process of the coordinator: the engine that ships, on stores in memory that outlive it.
+//! A simulated coordinator process: the production engine on in-memory stores that survive
+//! restarts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -30,7 +31,7 @@ pub(crate) struct Coordinator {
     pub(crate) engine: Handle,
     pub(crate) state: Arc<WatchedState>,
     pub(crate) fences: Mutex<Fences>,
-    /// For a mutant: sessions of whose end the engine was not told.
+    /// For a mutant: sessions whose end was not reported to the engine.
     pub(crate) unnoticed: Mutex<BTreeMap<usize, mpsc::Receiver<ToAgent>>>,
     tasks: Supervisor,
 }
@@ -74,7 +75,7 @@ impl Coordinator {
         coordinator
     }
 
-    /// A task that dies with the process.
+    /// Spawns a task that is canceled when the process is killed.
     pub(crate) fn spawn(&self, task: impl Future<Output = Option<()>> + Send + 'static) {
         let killed = self.state.killed.clone();
         tokio::spawn(async move {
@@ -107,7 +108,7 @@ pub(crate) fn receiver(channel: ChannelId) -> usize {
     channel.as_bytes()[0].into()
 }
 
-/// Stores that hold the world's configuration. Made through the engine, its ids would be random.
+/// Stores with the world's configuration. Bypasses the engine, which would generate random IDs.
 pub(crate) async fn configured_stores(world: &World) -> Stores {
     let mut changes: Vec<_> = world
         .monitors
@@ -182,7 +183,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         version: 1,
         project: Default::default(),
     };
-    // An empty list matches all of them.
+    // An empty list matches all monitors.
     let routed = (0..world.nodes())
         .filter(|&node| !world.hook_only.is_empty() && world.is_routed(node, MAIL));
     let on_call = Route {

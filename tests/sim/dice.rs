@@ -1,4 +1,5 @@
-//! Chance that a seed decides (SplitMix64). A library's generator may change with its version, and all seeds with it.
+//! A seeded random number generator (SplitMix64). A library's algorithm could change between
+//! versions, which would invalidate all seeds.
 
 use std::time::Duration;
 
@@ -20,13 +21,13 @@ impl Dice {
         self.below(100) < chance
     }
 
-    pub(crate) fn pick<T: Copy>(&mut self, among: &[T]) -> T {
-        among[self.below(among.len())]
+    pub(crate) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
     }
 
-    /// From a millisecond up to `most`.
-    pub(crate) fn span(&mut self, most: Duration) -> Duration {
-        Duration::from_millis(1 + self.number() % most.as_millis() as u64)
+    /// A random duration from one millisecond to `max`.
+    pub(crate) fn span(&mut self, max: Duration) -> Duration {
+        Duration::from_millis(1 + self.number() % max.as_millis() as u64)
     }
 
     pub(crate) fn id(&mut self) -> [u8; 16] {

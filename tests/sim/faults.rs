@@ -1,5 +1,5 @@
-//! What goes wrong, and when. Each world has some sorts of faults often and others never: with all at once, they would
-//! hide each other.
+//! Plans the faults of a world. Each world uses only some fault types, because all of them together
+//! would mask each other.
 
 pub(crate) mod holds;
 
@@ -21,7 +21,7 @@ pub(crate) struct Fault {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Kind {
-    /// A host answers 503, or not at all; without a region, everywhere.
+    /// A host returns 503, or times out if `silent`. Without a region, it fails in all regions.
     Outage {
         host: usize,
         region: Option<usize>,
@@ -36,11 +36,11 @@ pub(crate) enum Kind {
         region: usize,
         percent: usize,
     },
-    /// Nothing answers there, references included.
+    /// The region can reach neither targets nor reference servers.
     Blind {
         region: usize,
     },
-    /// All targets fail there, while references answer.
+    /// All targets fail in the region, but reference servers respond.
     Broken {
         region: usize,
     },
@@ -66,7 +66,8 @@ pub(crate) enum Kind {
         agent: usize,
     },
     CoordinatorKilled(Moment),
-    /// That of the coordinator. An agent reads its wall clock once, at its start, and it is often wrong then.
+    /// Steps the coordinator's clock. Agents read their wall clock only at startup, often with
+    /// skew.
     ClockSet {
         seconds: i64,
     },
@@ -90,9 +91,9 @@ pub(crate) enum Kind {
     },
     /// An operator creates a maintenance window, and removes it at the end of the fault, unless that has no duration.
     Maintenance {
-        /// `None` for all of them.
+        /// `None` for all nodes.
         node: Option<usize>,
-        /// `None` for all of them.
+        /// `None` for all receivers.
         receiver: Option<usize>,
         /// In seconds. A negative value tries to backdate the window.
         starts_in: i64,
@@ -110,7 +111,7 @@ pub(crate) enum Link {
     LosesDeltas,
 }
 
-/// Now, or at the next commit of an incident.
+/// When the coordinator is killed: immediately, or at the next commit of an incident.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Moment {
     Now,
@@ -138,11 +139,11 @@ impl fmt::Display for Fault {
 
 const SORTS: usize = 22;
 
-pub(crate) fn plan(world: &World, dice: &mut Dice) -> Vec<Fault> {
+pub(crate) fn plan(world: &World, rng: &mut Dice) -> Vec<Fault> {
     let mut faults = Vec::new();
-    for sort in 0..SORTS {
-        for _ in 0..dice.pick(&[0, 0, 0, 0, 1, 1, 3]) {
-            add(sort, world, dice, &mut faults);
+    for scenario in 0..SORTS {
+        for _ in 0..rng.pick(&[0, 0, 0, 0, 1, 1, 3]) {
+            add(scenario, world, rng, &mut faults);
         }
     }
     faults.retain(|fault| fault.at < world.trouble);
@@ -151,60 +152,60 @@ pub(crate) fn plan(world: &World, dice: &mut Dice) -> Vec<Fault> {
 }
 
 /// Adds graceful restarts and rollouts, which overlap with the other faults of the world.
-pub(crate) fn add_rollouts(world: &mut World, dice: &mut Dice) {
+pub(crate) fn add_rollouts(world: &mut World, rng: &mut Dice) {
     let mut faults = std::mem::take(&mut world.faults);
     // Most begin close to another fault.
     let times: Vec<Duration> = faults.iter().map(|fault| fault.at).collect();
-    let trouble = world.trouble;
-    let pick_time = |dice: &mut Dice| match !times.is_empty() && dice.percent(70) {
-        true => (dice.pick(&times) + dice.span(secs(40))).saturating_sub(secs(20)),
-        false => dice.span(trouble),
+    let fault_phase = world.trouble;
+    let pick_time = |rng: &mut Dice| match !times.is_empty() && rng.percent(70) {
+        true => (rng.pick(&times) + rng.span(secs(40))).saturating_sub(secs(20)),
+        false => rng.span(fault_phase),
     };
-    for _ in 0..dice.below(3) {
-        let (at, agent) = (pick_time(dice), dice.below(world.initial_agents));
-        let longest = secs(dice.pick(&[5, 20, 90]));
+    for _ in 0..rng.below(3) {
+        let (at, agent) = (pick_time(rng), rng.below(world.initial_agents));
+        let longest = secs(rng.pick(&[5, 20, 90]));
         faults.push(Fault {
             at,
-            until: trouble.min(at + dice.span(longest)),
+            until: fault_phase.min(at + rng.span(longest)),
             kind: Kind::AgentStopped { agent },
         });
     }
-    let common_start = pick_time(dice);
+    let common_start = pick_time(rng);
     for region in 0..world.regions.len() {
-        let mut at = match dice.below(4) {
+        let mut at = match rng.below(4) {
             0 => continue,
-            1 => pick_time(dice),
+            1 => pick_time(rng),
             _ => common_start,
         };
         let mut running: VecDeque<usize> = world.agents_in(region).collect();
-        for _ in 0..=dice.below(REPLACEMENTS_MAX) {
+        for _ in 0..=rng.below(REPLACEMENTS_MAX) {
             running.push_back(world.agents.len());
             let added = Kind::AgentAdded {
                 agent: world.agents.len(),
             };
             world.agents.push(region);
             let agent = running.pop_front().unwrap();
-            let stopped = match dice.percent(75) {
+            let stopped = match rng.percent(75) {
                 true => Kind::AgentStopped { agent },
                 false => Kind::AgentKilled { agent },
             };
-            for kind in dice.pick(&[[added, stopped], [stopped, added]]) {
+            for kind in rng.pick(&[[added, stopped], [stopped, added]]) {
                 faults.push(Fault {
                     at,
                     until: FOR_EVER,
                     kind,
                 });
-                let longest = secs(dice.pick(&[1, 10, 30]));
-                at += dice.span(longest);
+                let longest = secs(rng.pick(&[1, 10, 30]));
+                at += rng.span(longest);
             }
         }
     }
-    faults.retain(|fault| fault.at < trouble);
+    faults.retain(|fault| fault.at < fault_phase);
     faults.sort_by_key(|fault| fault.at);
     world.faults = faults;
 }
 
-fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
+fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) {
     let mut strike = |at: Duration, lasts: Duration, kind| {
         let until = if lasts == FOR_EVER {
             lasts
@@ -213,25 +214,25 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
         };
         faults.push(Fault { at, until, kind });
     };
-    // Half of them come close to another one.
-    let at = match dice.percent(50) {
-        true => world.trouble / 2 + dice.span(secs(60)),
-        false => dice.span(world.trouble),
+    // Half of the faults are clustered in the same minute.
+    let at = match rng.percent(50) {
+        true => world.trouble / 2 + rng.span(secs(60)),
+        false => rng.span(world.trouble),
     };
-    let longest = secs(dice.pick(&[5, 20, 90, 400, 900]));
-    let (lasts, once) = (dice.span(longest), Duration::ZERO);
+    let longest = secs(rng.pick(&[5, 20, 90, 400, 900]));
+    let (lasts, once) = (rng.span(longest), Duration::ZERO);
     let (agent, monitor) = (
-        dice.below(world.agents.len()),
-        dice.below(world.monitors.len()),
+        rng.below(world.agents.len()),
+        rng.below(world.monitors.len()),
     );
-    let (region, host, silent) = (world.agents[agent], world.host(monitor), dice.percent(40));
+    let (region, host, silent) = (world.agents[agent], world.host(monitor), rng.percent(40));
     let others = (0..world.regions.len()).filter(|&other| other != region);
     let outage = |region| Kind::Outage {
         host,
         region,
         silent,
     };
-    match sort {
+    match scenario {
         0 | 1 => strike(at, lasts, outage(None)),
         2 => strike(at, lasts * 2, outage(Some(region))),
         3 => strike(
@@ -239,7 +240,7 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             lasts * 4,
             Kind::Flapping {
                 host,
-                period: secs(dice.pick(&[7, 45, 130])),
+                period: secs(rng.pick(&[7, 45, 130])),
             },
         ),
         4 => strike(
@@ -247,39 +248,39 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             lasts * 4,
             Kind::LostAnswers {
                 region,
-                percent: dice.pick(&[5, 30]),
+                percent: rng.pick(&[5, 30]),
             },
         ),
         5 => strike(at, lasts, Kind::Blind { region }),
         6 => strike(at, lasts, Kind::Broken { region }),
         7 | 8 => {
             use Link::{Cut, CutToAgent, CutToCoordinator, LosesDeltas, Reset, Slow};
-            let how = dice.pick(&[Cut, CutToAgent, CutToCoordinator, Slow, Reset, LosesDeltas]);
+            let how = rng.pick(&[Cut, CutToAgent, CutToCoordinator, Slow, Reset, LosesDeltas]);
             strike(
                 at,
                 if how == Reset { once } else { lasts },
                 Kind::Link { agent, how },
             );
         }
-        9 => match dice.below(8) {
+        9 => match rng.below(8) {
             0 => strike(at, once, Kind::AgentRevoked { agent }),
             1 => strike(at, FOR_EVER, Kind::AgentKilled { agent }),
             2 | 3 => strike(at, lasts, Kind::AgentFrozen { agent }),
             _ => strike(at, lasts, Kind::AgentKilled { agent }),
         },
         10 => {
-            let moment = dice.pick(&[Moment::Now, Moment::BeforeCommit, Moment::AfterCommit]);
+            let moment = rng.pick(&[Moment::Now, Moment::BeforeCommit, Moment::AfterCommit]);
             strike(at, lasts / 3, Kind::CoordinatorKilled(moment));
         }
         11 => strike(
             at,
             once,
             Kind::ClockSet {
-                seconds: dice.pick(&[3, 45, 600, 7200]) * dice.pick(&[-1, 1]),
+                seconds: rng.pick(&[3, 45, 600, 7200]) * rng.pick(&[-1, 1]),
             },
         ),
         12 => {
-            let how = dice.pick(&[
+            let how = rng.pick(&[
                 Receiver::Fails,
                 Receiver::LimitsRate,
                 Receiver::TakesAndDies,
@@ -288,12 +289,12 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
                 at,
                 lasts / 2,
                 Kind::Receiver {
-                    receiver: dice.below(RECEIVERS.len()),
+                    receiver: rng.below(RECEIVERS.len()),
                     how,
                 },
             );
         }
-        13 => match dice.below(8) {
+        13 => match rng.below(8) {
             0 => strike(at, once, Kind::Remove { monitor }),
             1 | 2 => strike(at, lasts, Kind::Pause { monitor }),
             _ => strike(
@@ -301,7 +302,7 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
                 once,
                 Kind::Edit {
                     monitor,
-                    new_meaning: dice.percent(50),
+                    new_meaning: rng.percent(50),
                 },
             ),
         },
@@ -310,16 +311,17 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             at,
             lasts,
             Kind::JobStops {
-                job: dice.below(world.jobs.len()),
+                job: rng.below(world.jobs.len()),
             },
         ),
-        // Coincidences that chance alone brings too seldom. A region that was never up, and lost answers elsewhere after a start:
-        16 if dice.percent(30) => {
+        // The remaining scenarios are too rare to arise by chance. A region that was never up, and
+        // lost responses elsewhere after a restart:
+        16 if rng.percent(30) => {
             strike(Duration::ZERO, world.trouble, outage(Some(region)));
             strike(
                 at,
                 secs(2),
-                dice.pick(&[
+                rng.pick(&[
                     Kind::CoordinatorKilled(Moment::Now),
                     Kind::AgentKilled { agent },
                 ]),
@@ -336,7 +338,7 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             });
         }
         // A region recovers first and dies, and the coordinator restarts:
-        17 if dice.percent(20) => {
+        17 if rng.percent(20) => {
             strike(at, secs(60), outage(None));
             others.for_each(|other| strike(at, secs(200), outage(Some(other))));
             strike(at + secs(130), secs(400), Kind::AgentKilled { agent });
@@ -347,7 +349,7 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             );
         }
         // An agent reconnects over a slow link while an outage ends:
-        18 if dice.percent(30) => {
+        18 if rng.percent(30) => {
             strike(at, secs(40), outage(None));
             others.for_each(|other| strike(at, secs(80), outage(Some(other))));
             strike(
@@ -359,7 +361,7 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
                 },
             );
             strike(
-                at + secs(75) + dice.span(secs(10)),
+                at + secs(75) + rng.span(secs(10)),
                 once,
                 Kind::Link {
                     agent,
@@ -367,8 +369,9 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
                 },
             );
         }
-        // Results of a short outage and of its end wait in a link, and come together:
-        19 if dice.percent(30) => {
+        // The results of a short outage and its recovery are delayed in a link, and arrive
+        // together:
+        19 if rng.percent(30) => {
             strike(
                 at,
                 secs(13),
@@ -380,13 +383,13 @@ fn add(sort: usize, world: &World, dice: &mut Dice, faults: &mut Vec<Fault>) {
             strike(at, secs(4), outage(None));
             others.for_each(|other| strike(at + secs(13), secs(20), outage(Some(other))));
         }
-        // An agent stands still while an outage begins, until its vote is stale:
-        20 if dice.percent(20) => {
+        // An agent is frozen from before an outage until its vote is stale:
+        20 if rng.percent(20) => {
             strike(at, secs(170), Kind::AgentFrozen { agent });
             strike(at + secs(5), secs(300), outage(None));
         }
         // A region fails alone, and its agent dies:
-        21 if dice.percent(10) => {
+        21 if rng.percent(10) => {
             strike(at / 2, secs(400), outage(Some(region)));
             strike(at / 2 + secs(350), FOR_EVER, Kind::AgentKilled { agent });
         }

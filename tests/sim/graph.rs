@@ -30,22 +30,22 @@ impl Graph {
     }
 
     /// An acyclic graph with at least one edge, if there are two nodes.
-    pub(crate) fn generate(nodes: usize, dice: &mut Dice) -> Self {
+    pub(crate) fn generate(nodes: usize, rng: &mut Dice) -> Self {
         let mut order: Vec<usize> = (0..nodes).collect();
-        for place in 1..nodes {
-            order.swap(place, dice.below(place + 1));
+        for index in 1..nodes {
+            order.swap(index, rng.below(index + 1));
         }
-        let shape = dice.pick(&[Shape::Chain, Shape::Star, Shape::Diamonds, Shape::Diamonds]);
+        let shape = rng.pick(&[Shape::Chain, Shape::Star, Shape::Diamonds, Shape::Diamonds]);
         let mut graph = Self::without_edges(nodes);
-        for (place, &node) in order.iter().enumerate().skip(1) {
-            if place > 1 && dice.percent(15) {
+        for (index, &node) in order.iter().enumerate().skip(1) {
+            if index > 1 && rng.percent(15) {
                 continue;
             }
-            let candidates = &order[..place.min(ANCESTORS_MAX)];
+            let candidates = &order[..index.min(ANCESTORS_MAX)];
             graph.parents[node] = match shape {
                 Shape::Chain => vec![candidates[candidates.len() - 1]],
                 Shape::Star => vec![candidates[0]],
-                Shape::Diamonds => vec![dice.pick(candidates), dice.pick(candidates)],
+                Shape::Diamonds => vec![rng.pick(candidates), rng.pick(candidates)],
             };
             graph.parents[node].dedup();
         }
@@ -62,7 +62,7 @@ impl Graph {
         found
     }
 
-    /// Direct and indirect ones.
+    /// The direct and indirect dependents of a node.
     pub(crate) fn dependents(&self, node: usize) -> Vec<usize> {
         (0..self.parents.len())
             .filter(|&other| self.ancestors(other).contains(&node))

@@ -1,5 +1,7 @@
-//! The second part of a run: all faults are over, but dead agents stay dead. What is open must end in time; then single
-//! faults must be told in time; at last nothing may be lost.
+//! The recovery phase, the second part of a run. All faults have ended, but dead agents stay dead.
+//!
+//! It verifies that open incidents resolve in time, that isolated faults are then notified in time,
+//! and finally that nothing was lost.
 
 mod dependencies;
 mod detection;
@@ -29,38 +31,38 @@ const HOUR: Duration = secs(3600);
 struct Healing<'a> {
     sim: &'a Arc<Sim>,
     dice: Dice,
-    /// The living agents of each region.
+    /// The running agents of each region.
     agents: Vec<Vec<usize>>,
-    /// Those that are neither paused nor removed.
+    /// The monitors that are neither paused nor removed.
     monitors: Vec<(usize, MonitorSpec)>,
 }
 
 pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
     sleep(SETTLING).await;
     sim.record().outages_were_told(sim);
-    let mut healing = Healing::new(sim);
-    healing.agents_have_their_monitors();
-    healing.incidents_end().await;
-    healing.outages().await;
+    let mut recovery = Healing::new(sim);
+    recovery.agents_have_their_monitors();
+    recovery.incidents_end().await;
+    recovery.outages().await;
     if World::has_dependencies(sim.world.seed) {
-        healing.dependent_outage().await;
+        recovery.dependent_outage().await;
     }
-    match healing.dice.below(4) {
-        0 => healing.blind_region().await,
-        1 => healing.stopped_job().await,
-        _ => healing.broken_region().await,
+    match recovery.dice.below(4) {
+        0 => recovery.blind_region().await,
+        1 => recovery.stopped_job().await,
+        _ => recovery.broken_region().await,
     }
     if World::has_down_after(sim.world.seed) {
-        healing.delayed_alert(stores).await;
+        recovery.delayed_alert(stores).await;
     } else if World::is_crowded(sim.world.seed)
         || (sim.world.seed % 10 == 3 && !sim.world.has_holds())
     {
-        healing.hanging_host(stores).await;
+        recovery.hanging_host(stores).await;
     }
     if !sim.world.spare_agents.is_empty() {
-        healing.rollout().await;
+        recovery.rollout().await;
     }
-    healing
+    recovery
         .within(
             HOUR,
             "every stored message is delivered",
@@ -68,13 +70,13 @@ pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
             |record| record.messages.are_delivered(),
         )
         .await;
-    healing.results_are_stored().await;
+    recovery.results_are_stored().await;
     if World::has_windows(sim.world.seed) {
         audit_uptime(sim).await;
     }
 }
 
-/// How soon a recovery is known.
+/// The maximum time to detect a recovery.
 fn recovery_bound(spec: &MonitorSpec) -> Duration {
     spec.interval
         + spec.timeout * 2
@@ -82,7 +84,7 @@ fn recovery_bound(spec: &MonitorSpec) -> Duration {
         + secs(5)
 }
 
-/// The same without extra checks, of which the budgets may have none left.
+/// The same with only scheduled checks, because the confirmation budgets may be exhausted.
 fn by_slots(spec: &MonitorSpec) -> Duration {
     spec.interval * spec.successes.get().into() + spec.timeout
 }
@@ -116,7 +118,7 @@ impl<'a> Healing<'a> {
     async fn within(
         &self,
         bound: Duration,
-        promise: &'static str,
+        invariant: &'static str,
         about: impl Display,
         holds: impl Fn(&Record) -> bool,
     ) {
@@ -127,7 +129,7 @@ impl<'a> Healing<'a> {
         };
         let in_time = timeout(bound, waiting).await.is_ok();
         self.sim
-            .require(in_time, promise, format_args!("{about}, within {bound:?}"));
+            .require(in_time, invariant, format_args!("{about}, within {bound:?}"));
     }
 
     fn strike(&self, kind: Kind) {
@@ -144,7 +146,7 @@ impl<'a> Healing<'a> {
         self.sim.faults.lock().unwrap().last_mut().unwrap().until = self.sim.now();
     }
 
-    /// The regions of a monitor that have a living agent and can check it.
+    /// The regions of a monitor that have a running agent and can check it.
     fn watching(&self, spec: &MonitorSpec) -> Vec<usize> {
         let mut regions = self.sim.world.regions_of(spec);
         regions.retain(|&region| !self.agents[region].is_empty());
@@ -260,14 +262,14 @@ impl<'a> Healing<'a> {
     /// other.
     fn monitors_to_time(&self) -> Vec<(usize, MonitorSpec)> {
         let sim = self.sim;
-        let fit = self.monitors.iter().filter(|(monitor, spec)| {
+        let eligible = self.monitors.iter().filter(|(monitor, spec)| {
             let on_its_host = self
                 .monitors
                 .iter()
                 .filter(|(other, _)| sim.world.host(*other) == sim.world.host(*monitor));
             on_its_host.count() == 1 && self.can_alert(*monitor, spec)
         });
-        fit.cloned().collect()
+        eligible.cloned().collect()
     }
 
     /// One or several outages of one monitor.
@@ -280,7 +282,7 @@ impl<'a> Healing<'a> {
         let downtime = || sim.record().monitors[monitor].downtime;
         let (before, mut truly_down, outages) =
             (downtime(), Duration::ZERO, self.dice.pick(&[1, 1, 2, 4]));
-        let mut mended = sim.now();
+        let mut recovered_at = sim.now();
         for _ in 0..outages {
             sleep(secs(6) + self.dice.span(spec.interval)).await;
             if spec.failures.get() <= 3 && self.dice.percent(30) {
@@ -307,8 +309,8 @@ impl<'a> Healing<'a> {
             .await;
             sleep(secs(6) + self.dice.span(secs(30))).await;
             self.mend();
-            mended = sim.now();
-            truly_down += mended - began;
+            recovered_at = sim.now();
+            truly_down += recovered_at - began;
             self.within(
                 recovery_bound(&spec),
                 "a recovery is known in time",
@@ -324,7 +326,7 @@ impl<'a> Healing<'a> {
             Duration::ZERO
         };
         self.within(
-            (mended + recovery_bound(&spec) + hold).saturating_sub(sim.now()),
+            (recovered_at + recovery_bound(&spec) + hold).saturating_sub(sim.now()),
             "only flapping holds an end back, and for the hold alone",
             name,
             |record| record.monitors[monitor].open.is_none(),
@@ -340,7 +342,8 @@ impl<'a> Healing<'a> {
         );
     }
 
-    /// So that the outage begins while a round runs that found nothing.
+    /// Fails a single check, so that the outage begins during a confirmation round that found no
+    /// failure.
     async fn one_failed_check(&mut self, monitor: usize, spec: &MonitorSpec, region: usize) {
         let began = self.sim.now();
         self.strike(Kind::Outage {
@@ -367,11 +370,11 @@ impl<'a> Healing<'a> {
 
     async fn blind_region(&mut self) {
         let region = self.dice.below(self.agents.len());
-        let here = self
+        let in_region = self
             .monitors
             .iter()
             .filter(|(_, spec)| self.watching(spec).contains(&region));
-        let Some(noticed) = here.map(|(_, spec)| spec.interval + spec.timeout).max() else {
+        let Some(noticed) = in_region.map(|(_, spec)| spec.interval + spec.timeout).max() else {
             return;
         };
         if self.sim.world.has_references {

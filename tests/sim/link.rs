@@ -1,4 +1,5 @@
-//! One direction of an agent's connection. As with TCP nothing is lost or overtaken: what is sent during a cut waits.
+//! One direction of an agent's connection. As with TCP, messages are neither lost nor reordered,
+//! and a partition only delays them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::world::{millis, secs};
 struct Packet<T> {
     sent: Duration,
     arrives: Duration,
-    /// `None` closes.
+    /// `None` closes the connection.
     message: Option<T>,
 }
 
@@ -84,7 +85,7 @@ impl<T> Drop for Sender<T> {
 }
 
 impl<T> Receiver<T> {
-    /// The next message and how long it travelled. Cancel-safe.
+    /// The next message and its transit time. Cancel-safe.
     pub(crate) async fn receive(&mut self) -> Option<(T, Duration)> {
         if self.next.is_none() {
             self.next = self.packets.recv().await;

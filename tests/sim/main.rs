@@ -1,4 +1,5 @@
-//! The simulator: tries to make the engine that ships decide wrongly. See `docs/development/simulator.md`.
+//! A deterministic simulator that injects faults to find wrong decisions in the production engine.
+//! See `docs/development/simulator.md`.
 
 mod agent;
 mod coordinator;
@@ -59,7 +60,7 @@ const REGRESSIONS: &[u64] = &[
     711_863,   // an edit of an ancestor's regions released its dependents
     801_119,   // two short restarts used up the retries of a ping
 ];
-/// What the default seeds must reach, or the oracles would judge nothing.
+/// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;
 const SITUATIONS: [&str; 28] = [
     "back-fills",
@@ -91,11 +92,11 @@ const SITUATIONS: [&str; 28] = [
     "widenings",
     "windows ended early",
 ];
-/// So many seeds run twice.
+/// The number of seeds that run twice to verify determinism.
 const REPEATED: usize = 50;
-/// So do these, which have both dependencies and maintenance windows.
+/// These seeds also run twice. They have both dependencies and maintenance windows.
 const REPEATED_WITH_HOLDS: Range<u64> = 900..910;
-/// So many failing seeds are reduced and shown.
+/// The number of failing seeds that are minimized and printed.
 const SHOWN: usize = 3;
 
 #[derive(Parser)]
@@ -126,7 +127,7 @@ fn main() -> ExitCode {
     let first = flags.first_seed.unwrap_or(0);
     let count = flags.seeds.unwrap_or(DEFAULT_SEEDS);
     let mut seeds: Vec<u64> = (0..count).map(|n| first.wrapping_add(n)).collect();
-    let is_well = if flags.trace {
+    let passed = if flags.trace {
         show(first, true)
     } else if flags.regressions {
         are_clean(REGRESSIONS, 0)
@@ -136,7 +137,7 @@ fn main() -> ExitCode {
         seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
         catch_all_mutants(&seeds) & are_clean(&seeds, REPEATED)
     };
-    if is_well {
+    if passed {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -163,8 +164,8 @@ fn are_clean(seeds: &[u64], repeated: usize) -> bool {
     });
     let (took, cpu) = (began.elapsed(), cpu_time() - cpu_before);
     let (mut hash, mut counts, mut failed) = (DefaultHasher::new(), Counts::new(), Vec::new());
-    for (place, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
-        let is_repeated = place < repeated || REPEATED_WITH_HOLDS.contains(&seed);
+    for (index, (&seed, report)) in seeds.iter().zip(&reports).enumerate() {
+        let is_repeated = index < repeated || REPEATED_WITH_HOLDS.contains(&seed);
         assert!(
             !is_repeated || run(seed, None).hash == report.hash,
             "two runs of seed {seed} produced different traces"
@@ -206,47 +207,47 @@ fn are_clean(seeds: &[u64], repeated: usize) -> bool {
     failed.is_empty()
 }
 
-/// Prints a world without the faults that its failure does not need; whether it is clean.
+/// Prints a world with only the faults that its failure needs. Returns whether the seed passed.
 fn show(seed: u64, with_trace: bool) -> bool {
     let mut world = World::new(seed);
-    let promise = run(seed, None).violation.map(|it| it.promise);
-    let mut may_shrink = promise.is_some();
+    let invariant = run(seed, None).violation.map(|it| it.promise);
+    let mut may_shrink = invariant.is_some();
     while std::mem::take(&mut may_shrink) {
-        for place in (0..world.faults.len()).rev() {
-            let fault = world.faults.remove(place);
+        for index in (0..world.faults.len()).rev() {
+            let fault = world.faults.remove(index);
             if simulation::run(&world, None, false)
                 .violation
                 .map(|it| it.promise)
-                == promise
+                == invariant
             {
                 may_shrink = true;
             } else {
-                world.faults.insert(place, fault);
+                world.faults.insert(index, fault);
             }
         }
     }
     print!("\n{world}");
-    if let Some(broken) = simulation::run(&world, None, with_trace).violation {
+    if let Some(violation) = simulation::run(&world, None, with_trace).violation {
         println!(
             "{:11.3} VIOLATION: {} ({})",
-            broken.at.as_secs_f64(),
-            broken.promise,
-            broken.about
+            violation.at.as_secs_f64(),
+            violation.promise,
+            violation.about
         );
         println!("  to print every event, run: tests/run sim --first-seed {seed} --trace\n");
     } else {
         println!("seed {seed} passed");
     }
-    promise.is_none()
+    invariant.is_none()
 }
 
 fn catch_all_mutants(seeds: &[u64]) -> bool {
-    let caught = in_parallel(MUTANTS, |&(name, mutant, promise, first)| {
+    let caught = in_parallel(MUTANTS, |&(name, mutant, invariant, first)| {
         let (earlier, later) = seeds.split_at(seeds.partition_point(|&seed| seed < first));
         let caught = later.iter().chain(earlier).find_map(|&seed| {
             let violation = run(seed, Some(mutant))
                 .violation
-                .filter(|it| it.promise.contains(promise))?;
+                .filter(|it| it.promise.contains(invariant))?;
             run(seed, None)
                 .violation
                 .is_none()
@@ -265,17 +266,17 @@ fn catch_all_mutants(seeds: &[u64]) -> bool {
     count == MUTANTS.len()
 }
 
-/// On all processors; the results are in the order of the items.
+/// Maps `items` on all CPUs, preserving their order.
 fn in_parallel<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let results: Vec<_> = items.iter().map(|_| std::sync::OnceLock::new()).collect();
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                while let place = next.fetch_add(1, Ordering::Relaxed)
-                    && place < items.len()
+                while let index = next.fetch_add(1, Ordering::Relaxed)
+                    && index < items.len()
                 {
-                    results[place].get_or_init(|| work(&items[place]));
+                    results[index].get_or_init(|| work(&items[index]));
                 }
             });
         }
@@ -286,7 +287,7 @@ fn in_parallel<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sy
         .collect()
 }
 
-/// Of this process, which Linux counts in hundredths of a second.
+/// The CPU time of this process, which Linux counts in hundredths of a second.
 fn cpu_time() -> Duration {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
     let ticks = stat

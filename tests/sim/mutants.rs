@@ -1,4 +1,5 @@
-//! Mistakes that the oracles must notice: one wrong number in the rules, or one broken part around the engine.
+//! Deliberate bugs that the oracles must detect: a wrong constant in the rules, or a defective
+//! component around the engine.
 
 use std::time::Duration;
 
@@ -44,8 +45,8 @@ pub(crate) enum Defect {
 use Defect::*;
 use Mutant::{Number, Part};
 
-/// What is wrong, how, and words of the promise that must break: caught by another, it would prove less.
-/// Last, the default seed at which the search begins, which only saves time.
+/// Each row has a description, the mutant, a substring of the invariant that must fail, and the
+/// seed at which the search starts (only to save time). Failing another invariant would prove less.
 #[rustfmt::skip] // a row each
 pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a region that was never up confirms after a restart", Part(SummaryInventsAnUp), "Down votes", 13),

@@ -1,4 +1,4 @@
-//! The product's `Delivery` between the engine and the world's receivers.
+//! Runs the product's `Delivery` between the engine and the simulated receivers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,13 +63,13 @@ pub(crate) async fn run(
     let Coordinator {
         sim, engine, state, ..
     } = &*coordinator;
-    let mut dice = Dice(sim.world.seed);
+    let mut rng = Dice(sim.world.seed);
     let mut steps = ClockSteps::new(engine.clock().clone());
     let mut delivery = Delivery::new(Limits::default());
     delivery.set_takes_digests(channel(MAIL), true);
-    let mut answers = BTreeMap::new();
+    let mut responses = BTreeMap::new();
     let stored = state.load().await.ok()?.rows.into_values().collect();
-    // As in the product, held rows are evaluated again after a start.
+    // As in the product, held outbox entries are evaluated again after a start.
     let mut inputs = vec![Input::Added(stored), Input::SilenceEnded];
     loop {
         inputs.retain(|input| match input {
@@ -81,7 +81,7 @@ pub(crate) async fn run(
             && sim.has(Defect::OutboxWithoutOrder)
         {
             for row in rows.iter_mut().filter(|row| !row.is_waiting()) {
-                row.subject = RowSubject::Incident(IncidentId::from_bytes(dice.id()));
+                row.subject = RowSubject::Incident(IncidentId::from_bytes(rng.id()));
             }
         }
         let (now, stepped) = steps.now();
@@ -102,8 +102,8 @@ pub(crate) async fn run(
             .map(|row| vec![row])
             .chain(effects.digests)
         {
-            answers.insert(
-                (sim.now() + dice.span(millis(500)), rows[0].id),
+            responses.insert(
+                (sim.now() + rng.span(millis(500)), rows[0].id),
                 send(sim, &rows),
             );
         }
@@ -120,20 +120,20 @@ pub(crate) async fn run(
             }
         }
         let due = delivery.next_wake().map(|at| sim.now() + at.since(now));
-        let wake = answers
+        let wake = responses
             .keys()
             .map(|(at, _)| *at)
             .chain(due)
             .fold(sim.now() + SLEEP_MAX, Duration::min);
         let input = match (
             timeout_at(sim.instant(wake), mailbox.recv()).await,
-            answers.first_entry(),
+            responses.first_entry(),
         ) {
             (Ok(input), _) => input?,
             (Err(_), Some(first)) if first.key().0 <= sim.now() => Input::Finished {
                 row: first.key().1,
                 answer: first.remove(),
-                random: dice.number(),
+                random: rng.number(),
             },
             (Err(_), _) => Input::Tick,
         };

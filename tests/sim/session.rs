@@ -26,7 +26,7 @@ use crate::mutants::Defect;
 use crate::simulation::Sim;
 use crate::world::{millis, secs};
 
-/// As on the wire, where times are ages.
+/// An agent's message in wire form, in which times are ages.
 pub(crate) enum Upstream {
     Session(Box<v1::AgentMessage>),
     Backfill(v1::ResultBatch),
@@ -41,9 +41,10 @@ struct Session<'a> {
     end: CoordinatorEnd,
     effects: Vec<Effect>,
     outbound: Sender<agent::Input>,
-    /// How long the last pulses travelled. The coordinator cannot know of a delay that all of them had.
+    /// The transit times of recent keepalives. The coordinator cannot detect a delay that they all
+    /// share.
     pulse_delays: VecDeque<Duration>,
-    /// How long the last message did.
+    /// The transit time of the last message.
     delay: Duration,
     heard_of: BTreeSet<MonitorId>,
 }
@@ -175,16 +176,16 @@ impl Session<'_> {
         }
     }
 
-    fn of_engine(&self, said: ToAgent) -> Input {
-        match said {
-            ToAgent::CheckNow(ask)
-                if ask.count > 10 && self.sim.has(Defect::LongRechecksDropped) =>
+    fn of_engine(&self, command: ToAgent) -> Input {
+        match command {
+            ToAgent::CheckNow(request)
+                if request.count > 10 && self.sim.has(Defect::LongRechecksDropped) =>
             {
                 Input::Tick
             }
-            ToAgent::CheckNow(ask) => {
-                self.sim.record().asked(self.sim, self.agent, &ask);
-                Input::CheckNow(ask)
+            ToAgent::CheckNow(request) => {
+                self.sim.record().asked(self.sim, self.agent, &request);
+                Input::CheckNow(request)
             }
             ToAgent::Delta(delta) => Input::Delta(delta),
             ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
@@ -263,7 +264,7 @@ impl Session<'_> {
         Some(())
     }
 
-    /// For a mutant: what a new agent first sees down, it seems to have seen up a moment before.
+    /// For a mutant: fabricates an Up result just before a new agent's first result.
     fn with_invented_ups(&mut self, mut results: Vec<CheckResult>) -> Vec<CheckResult> {
         if self.sim.has(Defect::NewAgentInventsAnUp)
             && let Some(first) = results.first()

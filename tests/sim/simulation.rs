@@ -1,4 +1,5 @@
-//! One run of one world, on one thread, in tokio's paused time; and what its tasks share.
+//! Runs one world on a single thread in tokio's paused time, and holds the state that its tasks
+//! share.
 
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
@@ -22,12 +23,12 @@ use crate::{healing, trouble};
 pub(crate) struct Sim {
     pub(crate) world: World,
     pub(crate) mutant: Option<Mutant>,
-    /// Those of the world, and those that the healing adds.
+    /// The world's faults, and those that the recovery phase adds.
     pub(crate) faults: Mutex<Vec<Fault>>,
     /// By how many milliseconds the coordinator's wall clock is ahead.
     pub(crate) clock_ahead: AtomicI64,
     pub(crate) coordinator: Mutex<Option<Arc<Coordinator>>>,
-    /// Rings after each check, each commit and the end of each session.
+    /// Notified after each check, each commit and the end of each session.
     pub(crate) changed: Notify,
     /// One per agent. Ends its process for good in the recovery phase.
     pub(crate) stop_signals: Vec<Notify>,
@@ -86,7 +87,7 @@ pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report
                 () = sim.violated.notified() => {}
                 () = async { healing::run(&sim, &trouble::run(&sim).await).await } => {}
             }
-            // It refers back to the simulation.
+            // Break the reference cycle between the coordinator and the simulation.
             sim.coordinator.lock().unwrap().take();
             Report {
                 simulated: sim.now(),
@@ -98,7 +99,7 @@ pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report
 }
 
 impl Sim {
-    /// The true time.
+    /// The true time since the start of the simulation.
     pub(crate) fn now(&self) -> Duration {
         self.begin.elapsed()
     }
@@ -129,7 +130,7 @@ impl Sim {
         matches!(self.mutant, Some(Mutant::Part(broken)) if broken == defect)
     }
 
-    /// The faults that last now.
+    /// The currently active faults.
     pub(crate) fn active(&self) -> Vec<Fault> {
         let (now, faults) = (self.now(), self.faults.lock().unwrap());
         faults
@@ -154,17 +155,17 @@ impl Sim {
         *self.counts.lock().unwrap().entry(situation).or_default() += 1;
     }
 
-    /// Ends the run unless the promise holds.
+    /// Ends the run unless the invariant holds.
     pub(crate) fn require(
         &self,
         holds: bool,
-        promise: &'static str,
+        invariant: &'static str,
         about: impl std::fmt::Display,
     ) {
         if !holds {
             self.violation.get_or_init(|| Violation {
                 at: self.now(),
-                promise,
+                promise: invariant,
                 about: about.to_string(),
             });
             self.violated.notify_one();

@@ -1,4 +1,5 @@
-//! The state as one process has it: commits take time, are shown to the oracles, and end with a kill.
+//! The state store of one coordinator process. Commits take time, are passed to the oracles, and
+//! fail once the process is killed.
 
 use std::sync::{Arc, Mutex};
 

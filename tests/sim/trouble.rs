@@ -1,4 +1,4 @@
-//! The first part of a run: everything starts, and the world's faults strike.
+//! The fault phase, the first part of a run: starts all components and injects the world's faults.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -62,7 +62,8 @@ pub(crate) fn operator() -> Actor {
     }
 }
 
-/// What operators do. Their commands may be refused, or die with the coordinator: the oracles go by what was committed.
+/// Performs an operator's action. Commands may be rejected or lost in a crash, so the oracles rely
+/// only on what was committed.
 pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
     sim.sleep_until(fault.at).await;
     let engine = || Some(sim.coordinator()?.engine.clone());
@@ -87,12 +88,12 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
             } else {
                 url.rsplit('/').next()?.parse().unwrap()
             };
-            let (engine, mut dice) = (engine()?, Dice(seed));
-            let mut draft = sim.world.draft(monitor, path, &mut dice);
+            let (engine, mut rng) = (engine()?, Dice(seed));
+            let mut draft = sim.world.draft(monitor, path, &mut rng);
             // Most parents stay, unless they were removed.
             let parents = sim.world.graph.parents[monitor].iter();
             let parents = parents.map(|&parent| sim.world.name(parent));
-            let parents = parents.filter(|name| engine.watched(name).is_some() && dice.percent(70));
+            let parents = parents.filter(|name| engine.watched(name).is_some() && rng.percent(70));
             draft.depends_on = Some(parents.collect());
             engine
                 .update_monitor(operator(), &format!("m{monitor}"), None, |_| Ok(draft))
@@ -136,7 +137,7 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
     None
 }
 
-/// A job that pings as the documentation says, with `curl --retry 5`.
+/// A job that pings as documented, with `curl --retry 5`.
 async fn ping(sim: Arc<Sim>, job: usize) {
     for run in 0.. {
         sim.sleep_until(JOB_EVERY * run + secs(7)).await;

@@ -1,6 +1,6 @@
-//! What a seed makes: regions, agents, monitors, jobs, and the faults that will strike them.
+//! Generates a world from a seed: regions, agents, monitors, jobs and faults.
 //!
-//! All of them are known by their numbers. Times are true ones, counted from the beginning.
+//! All of them are identified by index. Times are true offsets from the start of the simulation.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -16,9 +16,10 @@ use crate::dice::Dice;
 use crate::faults::{self, Fault};
 use crate::graph::Graph;
 
-/// What a right wall clock shows at the beginning.
+/// The correct wall clock time at the start.
 pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
-/// A webhook that is told of everything, mail that takes digests, and a pager for what nobody acknowledges.
+/// A webhook that receives everything, email with digests, and a pager for unacknowledged
+/// incidents.
 pub(crate) const RECEIVERS: [&str; 3] = ["hook", "mail", "pager"];
 pub(crate) const HOOK: usize = 0;
 pub(crate) const MAIL: usize = 1;
@@ -60,7 +61,7 @@ pub(crate) struct World {
     pub(crate) hook_only: BTreeSet<usize>,
     pub(crate) owners: usize,
     pub(crate) flap_hold: Duration,
-    /// For how long faults strike.
+    /// The duration of the fault phase.
     pub(crate) trouble: Duration,
     pub(crate) faults: Vec<Fault>,
 }
@@ -122,10 +123,10 @@ impl World {
     }
 
     pub(crate) fn new(seed: u64) -> Self {
-        let dice = &mut Dice(seed);
-        let regions = 0..dice.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 6, 7]);
-        let monitors = dice.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
-        // Only among many are five less than 30 %. They are slow, so they are rare.
+        let rng = &mut Dice(seed);
+        let regions = 0..rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 6, 7]);
+        let monitors = rng.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
+        // Five monitors are below 30 % only in large worlds, which are slow and therefore rare.
         let monitors = if seed % 50 == 49 { 20 } else { monitors };
         let (regions, monitors) = match Self::is_crowded(seed) {
             true => (0..1 + seed as usize % 2 * 2, 70),
@@ -135,7 +136,7 @@ impl World {
         let monitors = monitors.max(if has_dependencies { 3 } else { 1 });
         let agents = regions
             .clone()
-            .flat_map(|region| vec![region; dice.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
+            .flat_map(|region| vec![region; rng.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
         let mut world = Self {
             seed,
             agents: agents.collect(),
@@ -144,45 +145,45 @@ impl World {
             regions: regions
                 .map(|n| Region::parse(&format!("r{n}")).unwrap())
                 .collect(),
-            has_references: dice.percent(60),
-            hosts: dice.pick(&[2, 5, 10]).min(monitors),
+            has_references: rng.percent(60),
+            hosts: rng.pick(&[2, 5, 10]).min(monitors),
             monitors: Vec::new(),
-            jobs: (0..dice.pick(&[0, 0, 1, 2]))
-                .map(|_| MonitorId::from_bytes(dice.id()))
+            jobs: (0..rng.pick(&[0, 0, 1, 2]))
+                .map(|_| MonitorId::from_bytes(rng.id()))
                 .collect(),
             graph: Graph::default(),
             hook_only: BTreeSet::new(),
-            owners: dice.pick(&[1, 1, 2]),
-            flap_hold: secs(dice.pick(&[0, 90, 90, 180, 180, 1200])),
-            trouble: secs(dice.pick(&[420, 600, 900, 1800])),
+            owners: rng.pick(&[1, 1, 2]),
+            flap_hold: secs(rng.pick(&[0, 90, 90, 180, 180, 1200])),
+            trouble: secs(rng.pick(&[420, 600, 900, 1800])),
             faults: Vec::new(),
         };
         if Self::is_crowded(seed) {
             (world.hosts, world.trouble) = (1, secs(420));
         }
         // Monitors on the same host always fail together.
-        if has_dependencies && dice.percent(80) {
+        if has_dependencies && rng.percent(80) {
             world.hosts = monitors;
         }
         for monitor in 0..monitors {
             let spec = world
-                .draft(monitor, 0, dice)
+                .draft(monitor, 0, rng)
                 .check(&Known::default())
                 .unwrap();
             world
                 .monitors
-                .push(Monitor::new(MonitorId::from_bytes(dice.id()), spec, BEGIN));
+                .push(Monitor::new(MonitorId::from_bytes(rng.id()), spec, BEGIN));
         }
         world.initial_agents = world.agents.len();
-        world.faults = faults::plan(&world, dice);
+        world.faults = faults::plan(&world, rng);
         world.graph = Graph::without_edges(world.nodes());
         if has_dependencies {
-            world.add_dependencies(dice);
+            world.add_dependencies(rng);
         }
-        faults::holds::add(&mut world, dice);
+        faults::holds::add(&mut world, rng);
         // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
         if seed % 10 == 7 {
-            faults::add_rollouts(&mut world, dice);
+            faults::add_rollouts(&mut world, rng);
         }
         if seed % 5 == 2 && !Self::has_declines(seed) {
             let first = world.agents.len();
@@ -194,14 +195,14 @@ impl World {
         world
     }
 
-    fn add_dependencies(&mut self, dice: &mut Dice) {
-        self.graph = Graph::generate(self.nodes(), dice);
+    fn add_dependencies(&mut self, rng: &mut Dice) {
+        self.graph = Graph::generate(self.nodes(), rng);
         for monitor in 0..self.monitors.len() {
             self.monitors[monitor].spec.depends_on = self.parent_ids(monitor);
         }
-        self.hook_only = (0..self.nodes()).filter(|_| dice.percent(25)).collect();
+        self.hook_only = (0..self.nodes()).filter(|_| rng.percent(25)).collect();
         // A route without any monitor would match all of them.
-        let routed = dice.below(self.nodes());
+        let routed = rng.below(self.nodes());
         self.hook_only.remove(&routed);
     }
 
@@ -238,18 +239,19 @@ impl World {
         receiver == HOOK || !self.hook_only.contains(&node)
     }
 
-    /// Settings for a monitor. Its meaning changes with `path` alone, and the votes that it wants in a row never.
-    pub(crate) fn draft(&self, monitor: usize, path: u64, dice: &mut Dice) -> MonitorDraft {
-        let mut lasting = Dice(self.seed.rotate_left(8) ^ monitor as u64);
+    /// Random settings for a monitor. Only `path` changes the check hash, and the failure and
+    /// success thresholds never change.
+    pub(crate) fn draft(&self, monitor: usize, path: u64, rng: &mut Dice) -> MonitorDraft {
+        let mut stable_rng = Dice(self.seed.rotate_left(8) ^ monitor as u64);
         let mut regions: Vec<String> = self.regions.iter().map(Region::to_string).collect();
-        if regions.len() > 1 && dice.percent(15) {
-            regions.remove(dice.below(regions.len()));
+        if regions.len() > 1 && rng.percent(15) {
+            regions.remove(rng.below(regions.len()));
         }
-        let number = (1 + dice.below(regions.len())).to_string();
-        let quorum = if dice.percent(70) {
+        let number = (1 + rng.below(regions.len())).to_string();
+        let quorum = if rng.percent(70) {
             "majority"
         } else {
-            dice.pick(&["any", "all", &number])
+            rng.pick(&["any", "all", &number])
         };
         let url = Some(format!(
             "https://host{}.example.com/{path}",
@@ -264,14 +266,14 @@ impl World {
                 }
                 .into(),
             ),
-            every: Some(secs(dice.pick(&[10, 30, 30, 30, 60, 120]))),
-            timeout: Some(secs(lasting.pick(&[2, 5, 10]))),
+            every: Some(secs(rng.pick(&[10, 30, 30, 30, 60, 120]))),
+            timeout: Some(secs(stable_rng.pick(&[2, 5, 10]))),
             regions: Some(regions),
             quorum: Some(quorum.to_owned()),
-            failures: Some(lasting.pick(&[1, 1, 1, 1, 1, 1, 2, 3, 12])),
-            successes: Some(lasting.pick(&[1, 1, 1, 2, 3])),
-            regional_after: Some(secs(dice.pick(&[0, 120, 300, 300]))),
-            down_after: Self::has_down_after(self.seed).then(|| secs(lasting.pick(&[3, 45, 200]))),
+            failures: Some(stable_rng.pick(&[1, 1, 1, 1, 1, 1, 2, 3, 12])),
+            successes: Some(stable_rng.pick(&[1, 1, 1, 2, 3])),
+            regional_after: Some(secs(rng.pick(&[0, 120, 300, 300]))),
+            down_after: Self::has_down_after(self.seed).then(|| secs(stable_rng.pick(&[3, 45, 200]))),
             ..MonitorDraft::default()
         }
     }

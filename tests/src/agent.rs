@@ -1,4 +1,4 @@
-//! `vigilmon-agent`, as the operator of a region starts it.
+//! Runs `vigilmon-agent` as a region's operator would.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -9,9 +9,9 @@ use crate::process::{Plan, Process};
 use crate::programs;
 use crate::up::Up;
 
-/// An agent of its own process.
+/// An agent in its own process.
 pub struct Agent {
-    // Dropped in this order: the process first, then the folder with its log.
+    // Drop order: the process first, then the directory with its log.
     process: Process,
     folder: TempDir,
     token: String,
@@ -22,13 +22,13 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Asks for a token and starts an agent with it; its region comes to be by that.
+    /// Creates a token, which also creates the region, and starts an agent with it.
     #[must_use]
     pub fn start(up: &Up, region: &str) -> Self {
         Self::start_with(up, region, &[] as &[(&str, &str)])
     }
 
-    /// As [`Agent::start`], with variables of the environment.
+    /// Like [`Agent::start`], with environment variables.
     #[must_use]
     pub fn start_with(up: &Up, region: &str, environment: &[(&str, impl AsRef<OsStr>)]) -> Self {
         let environment: Vec<(String, OsString)> = environment
@@ -38,7 +38,7 @@ impl Agent {
         Self::start_at(&[up], region, environment)
     }
 
-    /// The same with several coordinators, which it tries in this order.
+    /// Starts an agent that tries several coordinators in this order.
     #[must_use]
     pub fn start_at(
         coordinators: &[&Up],
@@ -70,58 +70,58 @@ impl Agent {
             "--region",
             region,
         ];
-        let made = up.cli().json(&add);
-        let token = made["token"]
+        let created = up.cli().json(&add);
+        let token = created["token"]
             .as_str()
             .expect("the token is printed once")
             .to_owned();
-        let folder = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
-        let authority = up.authority();
+        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
+        let ca_file = up.authority();
         let grpc: Vec<String> = coordinators.iter().map(|up| up.grpc()).collect();
         let process = launch(
-            folder.path(),
+            directory.path(),
             &grpc,
-            &authority,
+            &ca_file,
             region,
             &token,
             &environment,
         );
         Self {
-            folder,
+            folder: directory,
             token,
             grpc,
-            authority,
+            authority: ca_file,
             region: region.to_owned(),
             environment,
             process,
         }
     }
 
-    /// As [`Agent::start`], from a file of settings.
+    /// Like [`Agent::start`], with a config file.
     #[must_use]
     pub fn start_from_file(up: &Up, region: &str) -> Self {
-        let made = up.cli().ok(&["agent", "token", "add", "--region", region]);
-        let folder = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
-        let (file, token) = (folder.path().join("agent.toml"), made.trim().to_owned());
-        let authority = up.authority();
+        let created = up.cli().ok(&["agent", "token", "add", "--region", region]);
+        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
+        let (file, token) = (directory.path().join("agent.toml"), created.trim().to_owned());
+        let ca_file = up.authority();
         let settings = format!(
             "coordinator = [\"https://{}\"]\nregion = \"{region}\"\nname = \"{region}-1\"\n\
              ca_file = \"{}\"\ntoken_file = \"agent.token\"\n[addresses]\nallow = [\"127.0.0.0/8\"]\n",
             up.grpc(),
-            authority.display()
+            ca_file.display()
         );
-        std::fs::write(folder.path().join("agent.token"), &made).expect("a file can be written");
+        std::fs::write(directory.path().join("agent.token"), &created).expect("a file can be written");
         std::fs::write(&file, settings).expect("a file can be written");
         let process = Plan::new(programs::vigilmon("vigilmon-agent"))
             .args([OsStr::new("--config"), file.as_os_str()])
             .folder("/")
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         Self {
             process,
-            folder,
+            folder: directory,
             token,
             grpc: vec![up.grpc()],
-            authority,
+            authority: ca_file,
             region: region.to_owned(),
             environment: vec![],
         }
@@ -130,9 +130,9 @@ impl Agent {
     /// Starts a second process with the same name and token.
     #[must_use]
     pub fn duplicate(&self) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
+        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
         let process = launch(
-            folder.path(),
+            directory.path(),
             &self.grpc,
             &self.authority,
             &self.region,
@@ -141,7 +141,7 @@ impl Agent {
         );
         Self {
             process,
-            folder,
+            folder: directory,
             token: self.token.clone(),
             grpc: self.grpc.clone(),
             authority: self.authority.clone(),
@@ -150,17 +150,16 @@ impl Agent {
         }
     }
 
-    /// The process itself.
     pub fn process(&mut self) -> &mut Process {
         &mut self.process
     }
 
-    /// Starts it again, after it has ended.
+    /// Restarts the agent, killing it first if necessary.
     pub fn start_again(&mut self) {
         self.process.kill();
-        let folder = self.folder.path();
+        let directory = self.folder.path();
         self.process = launch(
-            folder,
+            directory,
             &self.grpc,
             &self.authority,
             &self.region,
@@ -171,9 +170,9 @@ impl Agent {
 }
 
 fn launch(
-    folder: &Path,
+    directory: &Path,
     grpc: &[String],
-    authority: &Path,
+    ca_file: &Path,
     region: &str,
     token: &str,
     environment: &[(String, OsString)],
@@ -188,8 +187,8 @@ fn launch(
         )
         .args(["--region", region])
         .args(["--allow-net", "127.0.0.0/8", "--ca-file"])
-        .args([authority])
+        .args([ca_file])
         .env("VIGILMON_AGENT_TOKEN", token)
-        .folder(folder)
-        .start(&folder.join("log"))
+        .folder(directory)
+        .start(&directory.join("log"))
 }

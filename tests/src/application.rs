@@ -1,5 +1,5 @@
-//! Real applications among real databases: Litestar under uvicorn, Flask under gunicorn, with
-//! PostgreSQL and Redis.
+//! Runs real applications backed by PostgreSQL and Redis: Litestar under uvicorn, and Flask under
+//! gunicorn.
 
 use std::fs;
 use std::path::Path;
@@ -16,19 +16,16 @@ use crate::{ports, programs, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(60);
 const STOP_WITHIN: Duration = Duration::from_secs(20);
-/// The file in which it stands how an application's job does, while it is not well.
+/// The file that makes an application's job fail or hang. Absent while the job is healthy.
 const MANNER: &str = "manner";
 
-/// What an application stands on.
+/// An application's database and cache.
 pub struct Databases {
-    /// Its database.
     pub postgres: Postgres,
-    /// Its cache.
     pub redis: Redis,
 }
 
 impl Databases {
-    /// Starts both.
     #[must_use]
     pub fn start() -> Self {
         Self {
@@ -38,14 +35,14 @@ impl Databases {
     }
 }
 
-/// How the job of an application does.
+/// The behavior of an application's job.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Manner {
-    /// It does its work, and then pings.
+    /// Succeeds and pings.
     Well,
-    /// It raises.
+    /// Raises an exception.
     Fails,
-    /// It does not end until it is well again.
+    /// Blocks until the behavior is reset.
     Hangs,
 }
 
@@ -57,49 +54,47 @@ pub struct Application {
 }
 
 impl Application {
-    /// Starts the Litestar application under uvicorn and waits until it says that it is well.
+    /// Starts the Litestar application under uvicorn and waits until it is healthy.
     #[must_use]
     pub fn litestar(databases: &Databases) -> Self {
         Self::with_databases(databases, "litestar", uvicorn)
     }
 
-    /// Starts the Flask application under gunicorn with two workers and waits until it says that it
-    /// is well.
+    /// Starts the Flask application under gunicorn with two workers and waits until it is healthy.
     #[must_use]
     pub fn flask(databases: &Databases) -> Self {
         Self::with_databases(databases, "flask", gunicorn)
     }
 
-    /// The same as its developers run it: Flask then lays out its JSON for people.
+    /// Starts Flask in debug mode, in which it pretty-prints JSON.
     #[must_use]
     pub fn flask_in_debug(databases: &Databases) -> Self {
         let server = |port| gunicorn(port).env("FLASK_DEBUG", "1");
         Self::with_databases(databases, "flask", server)
     }
 
-    /// The Litestar application without its databases, for its job: it runs twice a second and
-    /// pings this URL.
+    /// Starts the Litestar application without databases. Its job pings this URL twice a second.
     #[must_use]
     pub fn litestar_with_a_job(heartbeat: &str) -> Self {
         Self::with_a_job("litestar", heartbeat, uvicorn)
     }
 
-    /// The Flask application likewise: its job runs in gunicorn's master.
+    /// The same for Flask, whose job runs in gunicorn's master process.
     #[must_use]
     pub fn flask_with_a_job(heartbeat: &str) -> Self {
         Self::with_a_job("flask", heartbeat, gunicorn)
     }
 
     fn with_a_job(name: &str, heartbeat: &str, serve: fn(u16) -> Plan) -> Self {
-        let nowhere = ports::free();
-        Self::start(name, "/health/live", |port, folder| {
-            let database = format!("postgresql://app@127.0.0.1:{nowhere}/postgres");
+        let unused_port = ports::free();
+        Self::start(name, "/health/live", |port, directory| {
+            let database = format!("postgresql://app@127.0.0.1:{unused_port}/postgres");
             serve(port)
                 .env("DATABASE_URL", database)
-                .env("REDIS_URL", format!("redis://127.0.0.1:{nowhere}/0"))
+                .env("REDIS_URL", format!("redis://127.0.0.1:{unused_port}/0"))
                 .env("HEARTBEAT_URL", heartbeat)
                 .env("JOB_SECONDS", "0.5")
-                .env("JOB_FAULT_FILE", folder.join(MANNER))
+                .env("JOB_FAULT_FILE", directory.join(MANNER))
         })
     }
 
@@ -111,36 +106,36 @@ impl Application {
         })
     }
 
-    /// Starts one and waits until this path of it answers well.
-    fn start(name: &str, well: &str, serve: impl FnOnce(u16, &Path) -> Plan) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-app-").expect("a folder can be made");
+    /// Starts an application and waits until `health_path` returns 200.
+    fn start(name: &str, health_path: &str, serve: impl FnOnce(u16, &Path) -> Plan) -> Self {
+        let directory = TempDir::with_prefix("vigilmon-app-").expect("a folder can be made");
         let port = ports::free();
-        let server = serve(port, folder.path())
+        let server = serve(port, directory.path())
             .env("PYTHONDONTWRITEBYTECODE", "1")
             .folder(programs::tests().join("apps").join(name))
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         let mut application = Self {
             server,
             port,
-            folder,
+            folder: directory,
         };
         wait::until_true(&format!("{name} is well"), START_WITHIN, || {
             application.server.must_run();
             application
-                .get(well)
-                .is_some_and(|answer| answer.status == 200)
+                .get(health_path)
+                .is_some_and(|response| response.status == 200)
         });
         application
     }
 
-    /// From now on its job does so.
-    pub fn job(&self, manner: Manner) {
+    /// Sets the job's behavior.
+    pub fn job(&self, behavior: Manner) {
         let file = self.folder.path().join(MANNER);
-        match manner {
+        match behavior {
             Manner::Well => fs::remove_file(file).expect("it was not well"),
-            // Put in place whole, since the job may be looking.
+            // Replace the file atomically, because the job may be reading it.
             Manner::Fails | Manner::Hangs => {
-                let word = if manner == Manner::Fails {
+                let word = if behavior == Manner::Fails {
                     "fail"
                 } else {
                     "hang"
@@ -152,37 +147,35 @@ impl Application {
         }
     }
 
-    /// What the server and its job have printed.
+    /// The output of the server and its job.
     #[must_use]
     pub fn log(&self) -> String {
         self.server.log()
     }
 
-    /// The URL of one of its paths.
     #[must_use]
     pub fn url(&self, path: &str) -> String {
         format!("http://127.0.0.1:{}{path}", self.port)
     }
 
-    /// What it answers.
     #[must_use]
     pub fn get(&self, path: &str) -> Option<Answer> {
         background::get(&self.url(path))
     }
 
-    /// Sends a signal to the server: under gunicorn to its master.
+    /// Sends a signal to the server, or to gunicorn's master process.
     pub fn signal(&self, signal: Signal) {
         self.server.signal(signal);
     }
 
-    /// The processes that the server has started, by their numbers: gunicorn's workers.
+    /// The PIDs of the server's child processes (gunicorn's workers).
     #[must_use]
     pub fn workers(&self) -> Vec<u32> {
         let master = self.server.id();
         let children = fs::read_to_string(format!("/proc/{master}/task/{master}/children"));
         let children = children.expect("the server runs");
-        let numbers = children.split_whitespace().map(str::parse);
-        numbers.map(|id| id.expect("it is a number")).collect()
+        let pids = children.split_whitespace().map(str::parse);
+        pids.map(|id| id.expect("it is a number")).collect()
     }
 }
 
@@ -203,9 +196,9 @@ fn gunicorn(port: u16) -> Plan {
 
 impl Drop for Application {
     fn drop(&mut self) {
-        // A job that hangs would keep the server from ending.
+        // A hanging job would block the shutdown.
         let _ = fs::remove_file(self.folder.path().join(MANNER));
-        // Killed outright gunicorn would leave its workers behind for a while.
+        // SIGKILL would leave gunicorn's workers running for a while.
         self.server.signal(Signal::TERM);
         self.server.wait(STOP_WITHIN);
     }

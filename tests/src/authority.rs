@@ -1,18 +1,17 @@
-//! An authority that only the tests know, and the certificates that it signs.
+//! A private CA that issues test certificates.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 
-/// An authority with a key of its own.
+/// A CA with a newly generated key.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
 impl Authority {
-    /// Makes one.
     #[must_use]
     pub fn new() -> Self {
         let mut authority = CertificateParams::default();
@@ -25,16 +24,16 @@ impl Authority {
         }
     }
 
-    /// Its own certificate, by which others are trusted.
+    /// The CA certificate.
     #[must_use]
     pub fn pem(&self) -> &str {
         &self.pem
     }
 
-    /// Writes a certificate for loopback, changed by `change`, and its key into a folder.
+    /// Writes a loopback certificate, customized by `change`, and its key to a directory.
     pub fn issue(
         &self,
-        folder: &Path,
+        directory: &Path,
         change: impl FnOnce(&mut CertificateParams),
     ) -> [PathBuf; 2] {
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
@@ -44,7 +43,7 @@ impl Authority {
         let signed = params.signed_by(&key, &self.issuer);
         let signed = signed.expect("it can be signed");
         let write = |name: &str, text: String| {
-            let file = folder.join(name);
+            let file = directory.join(name);
             fs::write(&file, text).expect("the folder can be written to");
             file
         };

@@ -1,4 +1,4 @@
-//! The runtime on which in-process servers live, and plain HTTP requests from blocking tests.
+//! The runtime for in-process servers, and a blocking HTTP client for tests.
 
 use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,7 +9,6 @@ use http::{HeaderMap, header};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-/// How long one request of a test may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn runtime() -> &'static Runtime {
@@ -22,12 +21,11 @@ pub fn wait_for<T>(future: impl Future<Output = T>) -> T {
     runtime().block_on(future)
 }
 
-/// What a server and its test both look at and change.
+/// State shared between a server and its test.
 #[derive(Default)]
 pub struct Shared<S>(Arc<Mutex<S>>);
 
 impl<S> Shared<S> {
-    /// To look at it, and change it.
     pub fn lock(&self) -> MutexGuard<'_, S> {
         self.0.lock().expect("no test panics while holding it")
     }
@@ -39,7 +37,7 @@ impl<S> Clone for Shared<S> {
     }
 }
 
-/// A server that runs until it is dropped, and what it shares with its test.
+/// An in-process server with shared state. It runs until it is dropped.
 pub struct Served<S> {
     shared: Shared<S>,
     address: SocketAddr,
@@ -47,7 +45,7 @@ pub struct Served<S> {
 }
 
 impl<S: Default + Send + 'static> Served<S> {
-    /// Serves on a free port of loopback.
+    /// Serves on a free loopback port.
     pub fn start(router: axum::Router<Shared<S>>) -> Self {
         Self::start_at(Ipv4Addr::LOCALHOST, router)
     }
@@ -70,13 +68,12 @@ impl<S: Default + Send + 'static> Served<S> {
         }
     }
 
-    /// Where it listens.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// To look at what it shares, and change it.
+    /// Locks the shared state.
     pub fn lock(&self) -> MutexGuard<'_, S> {
         self.shared.lock()
     }
@@ -88,24 +85,21 @@ impl<S> Drop for Served<S> {
     }
 }
 
-/// What a GET of a URL answered.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// The status.
     pub status: u16,
-    /// The headers.
     pub headers: HeaderMap,
-    /// The body.
     pub body: String,
 }
 
-/// GETs a URL; `None` when nothing answers there.
+/// Sends a GET request. Returns `None` if there is no response.
 #[must_use]
 pub fn get(url: &str) -> Option<Answer> {
     ask(reqwest::Method::GET, url, &[])
 }
 
-/// Sends a request without a body; `None` when nothing answers.
+/// Sends a request without a body. Returns `None` if there is no response.
 #[must_use]
 pub fn ask(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Option<Answer> {
     let mut request = client().request(method, url);
@@ -115,20 +109,20 @@ pub fn ask(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Opti
     answered(request)
 }
 
-/// Sends a body of this type; `None` when nothing answers.
+/// Sends a request with a body. Returns `None` if there is no response.
 #[must_use]
-pub fn send(method: reqwest::Method, url: &str, kind: &str, body: &[u8]) -> Option<Answer> {
+pub fn send(method: reqwest::Method, url: &str, content_type: &str, body: &[u8]) -> Option<Answer> {
     let request = client().request(method, url).body(body.to_vec());
-    answered(request.header(header::CONTENT_TYPE, kind))
+    answered(request.header(header::CONTENT_TYPE, content_type))
 }
 
-/// POSTs a body with headers; `None` when nothing answers.
+/// Sends a POST request. Returns `None` if there is no response.
 #[must_use]
 pub fn post(url: &str, headers: &HeaderMap, body: &[u8]) -> Option<Answer> {
     let mut headers = headers.clone();
-    // What belongs to the connection and its framing is this request's own.
-    for own in [header::HOST, header::CONTENT_LENGTH] {
-        headers.remove(own);
+    // The client sets these headers itself.
+    for name in [header::HOST, header::CONTENT_LENGTH] {
+        headers.remove(name);
     }
     answered(client().post(url).headers(headers).body(body.to_vec()))
 }

@@ -29,28 +29,28 @@ impl Exporter {
         Self::launch(modules, Plan::system(PROGRAM).env("SSL_CERT_FILE", ca_file))
     }
 
-    /// Starts an exporter in the network namespace that the command prefix `words` enters.
+    /// Starts an exporter in the network namespace that the command `prefix` enters.
     #[must_use]
-    pub fn start_within(modules: &str, words: &[OsString]) -> Self {
-        Self::launch(modules, Plan::system(PROGRAM).within(words))
+    pub fn start_within(modules: &str, prefix: &[OsString]) -> Self {
+        Self::launch(modules, Plan::system(PROGRAM).within(prefix))
     }
 
     fn launch(modules: &str, plan: Plan) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-exporter-").expect("a directory is created");
-        let file = folder.path().join("blackbox.yml");
+        let directory = TempDir::with_prefix("vigilmon-exporter-").expect("a directory is created");
+        let file = directory.path().join("blackbox.yml");
         fs::write(&file, modules).expect("the directory is writable");
         let port = ports::free();
         let mut process = plan
             .args([format!("--config.file={}", file.display())])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         wait::until_true("blackbox_exporter listens", START_WITHIN, || {
             process.must_run();
             process.log().contains("TLS is disabled")
         });
         Self {
             process,
-            _folder: folder,
+            _folder: directory,
             port,
         }
     }

@@ -1,7 +1,7 @@
-//! A real browser: headless Chromium, driven over WebDriver, the W3C's protocol of JSON over HTTP.
+//! Drives headless Chromium over the W3C WebDriver protocol.
 //!
-//! The protocol is spoken here in a few lines, because the crates that speak it come with licences
-//! or TLS stacks that the project does not take.
+//! The client is implemented here because the existing crates need licenses or TLS stacks that the
+//! project does not allow.
 
 use std::path::Path;
 use std::time::Duration;
@@ -26,46 +26,45 @@ const ARGUMENTS: [&str; 8] = [
     "--disable-sync",
 ];
 
-/// Gives the findings of axe-core as lines.
+/// Returns axe-core's findings, one string each.
 const AXE_RUN: &str =
     "return axe.run().then(({ violations }) => violations.map(({ id, help, nodes }) =>
     `${id}: ${help}: ${nodes.map(node => node.html.slice(0, 200)).join(' | ')}`))";
 
-/// A browser with a profile of its own.
+/// A browser with its own profile.
 pub struct Browser {
     client: reqwest::Client,
     session: String,
-    // Dropped in this order: the driver, and the browser with it, before their folder.
+    // Drop order: the driver and its browser before their directory.
     _driver: Process,
     _folder: TempDir,
 }
 
 impl Browser {
-    /// Starts it.
     #[must_use]
     pub fn start() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-browser-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-browser-").expect("a folder can be made");
         let port = ports::free();
         let driver = Plan::system("chromedriver")
             .args([format!("--port={port}")])
-            .folder(folder.path())
-            .start(&folder.path().join("driver.log"));
+            .folder(directory.path())
+            .start(&directory.path().join("driver.log"));
         let client = reqwest::Client::builder()
             .timeout(CALL_TIMEOUT)
             .no_proxy()
             .build()
             .expect("a client can be made");
         let base = format!("http://127.0.0.1:{port}");
-        let options = capabilities(&folder.path().join("profile"));
+        let options = capabilities(&directory.path().join("profile"));
         let session = wait::until("the browser has started", START_WITHIN, || {
-            let answer = call(&client, &format!("{base}/session"), &options)?;
-            answer["sessionId"].as_str().map(str::to_owned)
+            let response = call(&client, &format!("{base}/session"), &options)?;
+            response["sessionId"].as_str().map(str::to_owned)
         });
         Self {
             client,
             session: format!("{base}/session/{session}"),
             _driver: driver,
-            _folder: folder,
+            _folder: directory,
         }
     }
 
@@ -88,14 +87,14 @@ impl Browser {
         self.ask("forward", &json!({}));
     }
 
-    /// What a script of one expression gives.
+    /// Evaluates a JavaScript expression.
     #[track_caller]
     pub fn eval(&self, expression: &str) -> Value {
         let script = format!("return ({expression});");
         self.ask("execute/sync", &json!({ "script": script, "args": [] }))
     }
 
-    /// The text of the first element that matches; empty where there is none.
+    /// The text of the first matching element, or an empty string.
     #[track_caller]
     #[must_use]
     pub fn text(&self, selector: &str) -> String {
@@ -106,7 +105,7 @@ impl Browser {
         found.as_str().unwrap_or_default().to_owned()
     }
 
-    /// Presses the first element that matches, as a reader would.
+    /// Clicks the first matching element.
     #[track_caller]
     pub fn press(&self, selector: &str) {
         let by = json!({ "using": "css selector", "value": selector });
@@ -126,7 +125,7 @@ impl Browser {
         self.ask("actions", &json!({ "actions": [keyboard] }));
     }
 
-    /// Shows pages as on a screen of this width, in light or dark colours.
+    /// Emulates a screen of this width, with a light or dark color scheme.
     #[track_caller]
     pub fn show_as(&self, width: u32, dark: bool) {
         let screen = json!({
@@ -138,7 +137,7 @@ impl Browser {
         self.devtools("Emulation.setEmulatedMedia", &media);
     }
 
-    /// What the console said that is an error, since it was asked last.
+    /// The console errors since the last call.
     #[track_caller]
     #[must_use]
     pub fn errors(&self) -> Vec<String> {
@@ -148,8 +147,8 @@ impl Browser {
         severe.map(|entry| entry["message"].to_string()).collect()
     }
 
-    /// What axe-core, a checker of accessibility, finds wrong with the page as it is shown: rule,
-    /// remedy and the elements, a line each.
+    /// Runs the accessibility checker axe-core on the page. Each finding has the rule, the fix and
+    /// the elements.
     #[track_caller]
     #[must_use]
     pub fn accessibility_findings(&self) -> Vec<String> {
@@ -163,8 +162,8 @@ impl Browser {
 
     #[track_caller]
     fn devtools(&self, command: &str, parameters: &Value) {
-        let what = json!({ "cmd": command, "params": parameters });
-        self.ask("goog/cdp/execute", &what);
+        let body = json!({ "cmd": command, "params": parameters });
+        self.ask("goog/cdp/execute", &body);
     }
 
     #[track_caller]
@@ -176,7 +175,7 @@ impl Browser {
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // A browser that is gone already needs no goodbye.
+        // The browser may have exited already.
         let _ = wait_for(async { self.client.delete(&self.session).send().await });
     }
 }
@@ -190,15 +189,15 @@ fn capabilities(profile: &Path) -> Value {
     }}})
 }
 
-/// The answer's value; `None` when nothing answers, or with an error.
+/// The response's `value`, or `None` if the request fails.
 fn call(client: &reqwest::Client, url: &str, body: &Value) -> Option<Value> {
     wait_for(async {
-        let answer = client.post(url).json(body).send().await.ok()?;
-        if !answer.status().is_success() {
-            eprintln!("the browser refused {url}: {}", answer.text().await.ok()?);
+        let response = client.post(url).json(body).send().await.ok()?;
+        if !response.status().is_success() {
+            eprintln!("the browser refused {url}: {}", response.text().await.ok()?);
             return None;
         }
-        let mut answer: Value = answer.json().await.ok()?;
-        Some(answer["value"].take())
+        let mut response: Value = response.json().await.ok()?;
+        Some(response["value"].take())
     })
 }

@@ -1,4 +1,4 @@
-//! The `vigilmon` command, run as a user runs it.
+//! Runs the `vigilmon` CLI as a user would.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::process::{Plan, Process};
 use crate::{namespaces, programs};
 
-/// The command, with the context that it speaks to.
+/// The CLI, bound to a context file.
 #[derive(Clone)]
 pub struct Cli {
     context: PathBuf,
@@ -18,68 +18,67 @@ pub struct Cli {
     environment: Vec<(String, String)>,
 }
 
-/// Runs a command in a folder in which, and in whose home, no context is.
+/// Runs a command with no context file in its working or home directory.
 #[must_use]
-pub fn run_without_context(folder: &Path, arguments: &[&str]) -> Done {
-    let done = Plan::new(programs::vigilmon("vigilmon"))
+pub fn run_without_context(directory: &Path, arguments: &[&str]) -> Done {
+    let output = Plan::new(programs::vigilmon("vigilmon"))
         .args(arguments)
-        .env("HOME", folder)
-        .folder(folder)
-        .within(&namespaces::without_installation(folder))
+        .env("HOME", directory)
+        .folder(directory)
+        .within(&namespaces::without_installation(directory))
         .command()
         .output();
-    Done::new(arguments, &done.expect("vigilmon can be started"))
+    Done::new(arguments, &output.expect("vigilmon can be started"))
 }
 
-/// What a command did.
+/// The result of a finished command.
 #[derive(Debug)]
 pub struct Done {
-    /// What was run.
+    /// The command line.
     pub line: String,
     /// The exit code.
     pub code: i32,
-    /// What it printed to stdout.
+    /// Standard output.
     pub out: String,
-    /// What it printed to stderr.
+    /// Standard error.
     pub err: String,
 }
 
 impl Cli {
-    /// Speaks to the coordinator that this context file names.
+    /// Uses the coordinator in this context file.
     #[must_use]
-    pub fn new(context: &Path, folder: &Path) -> Self {
+    pub fn new(context: &Path, directory: &Path) -> Self {
         Self {
             context: context.to_owned(),
-            folder: folder.to_owned(),
+            folder: directory.to_owned(),
             within: vec![],
             environment: vec![],
         }
     }
 
-    /// With a variable of the environment.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Runs its commands in some surroundings.
+    /// Runs commands with a prefix, such as `nsenter`.
     #[must_use]
-    pub fn within(self, words: &[OsString]) -> Self {
+    pub fn within(self, prefix: &[OsString]) -> Self {
         Self {
-            within: words.to_vec(),
+            within: prefix.to_vec(),
             ..self
         }
     }
 
-    /// Runs a command.
     #[must_use]
     pub fn run(&self, arguments: &[&str]) -> Done {
-        let done = self.command(arguments).output();
-        Done::new(arguments, &done.expect("vigilmon can be started"))
+        let output = self.command(arguments).output();
+        Done::new(arguments, &output.expect("vigilmon can be started"))
     }
 
-    /// A command, to be started with streams of the caller's.
+    /// Builds a command, so that the caller can set its standard streams.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
         let plan = Plan::new(programs::vigilmon("vigilmon"))
@@ -91,7 +90,7 @@ impl Cli {
         self.environment.iter().fold(plan, set).command()
     }
 
-    /// Starts a command that goes on; what it prints goes to `out`.
+    /// Starts a long-running command that writes its output to `out`.
     #[must_use]
     pub fn start(&self, arguments: &[&str], out: &Path) -> Process {
         Plan::new(programs::vigilmon("vigilmon"))
@@ -102,15 +101,15 @@ impl Cli {
             .start(out)
     }
 
-    /// Runs a command that must work; what it printed.
+    /// Runs a command that must succeed, and returns its stdout.
     #[track_caller]
     pub fn ok(&self, arguments: &[&str]) -> String {
-        let done = self.run(arguments);
-        assert_eq!(done.code, 0, "{done:#?}");
-        done.out
+        let output = self.run(arguments);
+        assert_eq!(output.code, 0, "{output:#?}");
+        output.out
     }
 
-    /// Runs a command that must work with `-o json`; what it printed, read.
+    /// Runs a command that must succeed with `-o json`, and parses its output.
     #[track_caller]
     #[must_use]
     pub fn json(&self, arguments: &[&str]) -> Value {

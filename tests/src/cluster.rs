@@ -1,4 +1,4 @@
-//! Coordinators on one PostgreSQL.
+//! Runs a high-availability cluster of coordinators.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use crate::agent::Agent;
 use crate::up::{Options, REGIONS, Up};
 use crate::{background, ports, wait};
 
-/// What Vigilmon promises from the leader's death until the others serve again.
+/// The guaranteed failover time, from the leader's crash until the others serve again.
 pub const TAKE_OVER_WITHIN: Duration = Duration::from_secs(15);
 
-/// See the module.
+/// Coordinators that share one PostgreSQL database.
 pub struct Cluster {
     pub nodes: Vec<Up>,
     metrics: Vec<u16>,
@@ -21,15 +21,15 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts coordinators one after the other, so that the first leads.
+    /// Starts coordinators sequentially, so that the first becomes the leader.
     #[must_use]
     pub fn start(url: &str, count: usize) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-keys-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-keys-").expect("a folder can be made");
         let mut cluster = Self {
             nodes: vec![],
             metrics: vec![],
             url: url.to_owned(),
-            folder,
+            folder: directory,
         };
         for _ in 0..count {
             cluster.add(|options| options);
@@ -37,20 +37,20 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a further one, with more options.
+    /// Starts another node with customized options.
     pub fn add(&mut self, more: impl FnOnce(Options) -> Options) {
         self.metrics.push(ports::free());
         self.nodes
             .push(Up::start(&more(self.options(self.nodes.len()))));
     }
 
-    /// The folder of their keys.
+    /// The shared key directory.
     #[must_use]
     pub fn keys(&self) -> PathBuf {
         self.folder.path().join("keys")
     }
 
-    /// How one of them is started.
+    /// The options that a node starts with.
     #[must_use]
     pub fn options(&self, node: usize) -> Options {
         Options::coordinator()
@@ -62,17 +62,17 @@ impl Cluster {
             ])
             .args(&["--metrics", &format!("127.0.0.1:{}", self.metrics[node])])
             .env("VIGILMON_PUBLIC_URL", "http://vigilmon.test")
-            // Tests break one site again and again, and count its incidents.
+            // Tests break one site repeatedly and count its incidents.
             .args(&["--flap-hold", "0s"])
     }
 
-    /// Starts one again, after it has ended.
+    /// Restarts a node.
     pub fn start_again(&mut self, node: usize) {
         let options = self.options(node);
         self.nodes[node].start_again(&options);
     }
 
-    /// An agent in each region; each knows all coordinators and begins with another one.
+    /// Starts one agent per region. Each knows all coordinators and tries a different one first.
     #[must_use]
     pub fn agents(&self) -> Vec<Agent> {
         let start = |(first, region)| {
@@ -82,7 +82,7 @@ impl Cluster {
         REGIONS.into_iter().enumerate().map(start).collect()
     }
 
-    /// Whether one leads, by its own metrics; `None` where it does not say.
+    /// Whether a node's metrics report it as the leader. `None` if they are unavailable.
     #[must_use]
     pub fn leads(&self, node: usize) -> Option<bool> {
         let page =
@@ -93,12 +93,12 @@ impl Cluster {
         value.map(|value| value == "1")
     }
 
-    /// Waits until one of these leads and all of them are ready; which one leads.
+    /// Waits until all these nodes are ready and one leads. Returns the leader.
     #[track_caller]
     pub fn leader_among(&self, nodes: &[usize]) -> usize {
         let is_ready = |&node: &usize| {
             background::get(&self.nodes[node].url("/health/ready"))
-                .is_some_and(|answer| answer.status == 200)
+                .is_some_and(|response| response.status == 200)
         };
         wait::until("one leads, and all are ready", TAKE_OVER_WITHIN, || {
             let leader = nodes
@@ -109,9 +109,9 @@ impl Cluster {
         })
     }
 
-    /// All but one.
+    /// All nodes except one.
     #[must_use]
-    pub fn others(&self, than: usize) -> Vec<usize> {
-        (0..self.nodes.len()).filter(|node| *node != than).collect()
+    pub fn others(&self, excluded: usize) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|node| *node != excluded).collect()
     }
 }

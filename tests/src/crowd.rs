@@ -1,8 +1,8 @@
-//! A crowd of jobs: each pings its URL again and again, over a connection of its own, and remembers
-//! which of its pings were answered.
+//! A ping load generator. Each job pings its URL repeatedly over its own connection, and records
+//! the responses.
 //!
-//! A ping carries its number as run id. One that gets no answer is not sent again: whether it
-//! counts is for the other side to say.
+//! A ping's run ID is its sequence number. A ping without a response is not retried, and may or may
+//! not have been stored.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -11,47 +11,45 @@ use std::sync::{Arc, Mutex, RwLock, RwLockWriteGuard};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Clients of the tutorials give up after so long.
+/// The same timeout as in the tutorials' clients.
 const GIVE_UP: Duration = Duration::from_secs(5);
 
-/// The jobs; they stop when dropped.
+/// A set of pinging jobs, which stop when it is dropped.
 pub struct Crowd {
     jobs: Vec<Arc<Job>>,
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// What one job has seen.
 struct Job {
     address: String,
     path: String,
     seen: Mutex<Seen>,
 }
 
-/// What became of a job's pings.
+/// The ping statistics of one job.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
-    /// How many were sent, or tried.
+    /// The number of attempts.
     pub sent: u64,
-    /// The numbers of those that were answered with 200, in their order.
+    /// The sequence numbers that returned 200, in order.
     pub answered: Vec<u64>,
-    /// The statuses of other answers.
+    /// The status codes of other responses.
     pub refused: Vec<u16>,
-    /// The longest that an answer with 200 took.
+    /// The highest latency of a 200 response.
     pub slowest: Duration,
 }
 
 struct Shared {
     over: AtomicBool,
-    /// Held by every ping from before it is sent until it is answered.
+    /// Read-locked by each ping while it is in flight.
     street: RwLock<()>,
 }
 
 impl Crowd {
-    /// A job for each of these URLs, all of which ping from now on, with a pause of `pace` between a
-    /// job's pings.
+    /// Starts one job per URL, which sleeps for `interval` between pings.
     #[must_use]
-    pub fn start(urls: &[String], pace: Duration) -> Self {
+    pub fn start(urls: &[String], interval: Duration) -> Self {
         let jobs: Vec<Arc<Job>> = urls.iter().map(|url| Arc::new(Job::new(url))).collect();
         let shared = Arc::new(Shared {
             over: AtomicBool::new(false),
@@ -59,7 +57,7 @@ impl Crowd {
         });
         let work = |job: &Arc<Job>| {
             let (job, shared) = (Arc::clone(job), Arc::clone(&shared));
-            thread::spawn(move || job.work(&shared, pace))
+            thread::spawn(move || job.work(&shared, interval))
         };
         let threads = jobs.iter().map(work).collect();
         Self {
@@ -69,19 +67,19 @@ impl Crowd {
         }
     }
 
-    /// None of them pings while the guard lives; what was under way is over when this returns.
+    /// Waits for in-flight pings, and blocks new ones while the guard lives.
     pub fn pause(&self) -> RwLockWriteGuard<'_, ()> {
         self.shared.street.write().expect("no job panics")
     }
 
-    /// What became of the pings of each of them so far, in the order of their URLs.
+    /// The statistics of each job, in the order of the URLs.
     #[must_use]
     pub fn seen(&self) -> Vec<Seen> {
         let seen = |job: &Arc<Job>| job.seen.lock().expect("no job panics").clone();
         self.jobs.iter().map(seen).collect()
     }
 
-    /// How many pings were answered with 200 so far.
+    /// The number of pings that have returned 200.
     #[must_use]
     pub fn answered(&self) -> usize {
         self.seen().iter().map(|seen| seen.answered.len()).sum()
@@ -92,7 +90,7 @@ impl Drop for Crowd {
     fn drop(&mut self) {
         self.shared.over.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
-            // A job that panicked has said so already.
+            // A job's panic has already been printed.
             let _ = thread.join();
         }
     }
@@ -100,8 +98,8 @@ impl Drop for Crowd {
 
 impl Job {
     fn new(url: &str) -> Self {
-        let place = url.strip_prefix("http://").expect("a test's URL is http");
-        let (address, path) = place.split_once('/').unwrap_or((place, ""));
+        let target = url.strip_prefix("http://").expect("a test's URL is http");
+        let (address, path) = target.split_once('/').unwrap_or((target, ""));
         Self {
             address: address.to_owned(),
             path: path.to_owned(),
@@ -109,42 +107,42 @@ impl Job {
         }
     }
 
-    fn work(&self, shared: &Shared, pace: Duration) {
+    fn work(&self, shared: &Shared, interval: Duration) {
         let mut connection = None;
         let mut number = 0;
         while !shared.over.load(Ordering::Relaxed) {
-            let street = shared.street.read().expect("no job panics");
+            let in_flight = shared.street.read().expect("no job panics");
             number += 1;
             let sent = Instant::now();
-            let answer = self.ping(&mut connection, number);
+            let response = self.ping(&mut connection, number);
             let took = sent.elapsed();
             {
-                let mut seen = self.seen.lock().expect("no job panics");
-                seen.sent = number;
-                match answer {
+                let mut stats = self.seen.lock().expect("no job panics");
+                stats.sent = number;
+                match response {
                     Ok(200) => {
-                        seen.answered.push(number);
-                        seen.slowest = seen.slowest.max(took);
+                        stats.answered.push(number);
+                        stats.slowest = stats.slowest.max(took);
                     }
-                    Ok(status) => seen.refused.push(status),
+                    Ok(status) => stats.refused.push(status),
                     Err(_) => connection = None,
                 }
             }
-            drop(street);
-            thread::sleep(pace);
+            drop(in_flight);
+            thread::sleep(interval);
         }
     }
 
-    /// The status of the answer; an error: none came.
-    fn ping(&self, kept: &mut Option<BufReader<TcpStream>>, number: u64) -> io::Result<u16> {
-        let connection = match kept {
+    /// Returns the status code, or an error if there is no response.
+    fn ping(&self, cached: &mut Option<BufReader<TcpStream>>, number: u64) -> io::Result<u16> {
+        let connection = match cached {
             Some(connection) => connection,
             None => {
                 let stream = TcpStream::connect(&self.address)?;
                 stream.set_nodelay(true)?;
                 stream.set_read_timeout(Some(GIVE_UP))?;
                 stream.set_write_timeout(Some(GIVE_UP))?;
-                kept.insert(BufReader::new(stream))
+                cached.insert(BufReader::new(stream))
             }
         };
         let (path, host) = (&self.path, &self.address);
@@ -154,7 +152,7 @@ impl Job {
     }
 }
 
-/// Reads an answer to its end; its status.
+/// Reads a whole response and returns its status code.
 fn answer(connection: &mut impl BufRead) -> io::Result<u16> {
     let mut line = String::new();
     let broken = || io::Error::from(io::ErrorKind::UnexpectedEof);

@@ -22,7 +22,7 @@ pub struct Database {
     server: Arc<Server>,
 }
 
-/// A process ends with the thread that started it, so the server has a thread of its own.
+/// A process is killed when the thread that started it exits, so the server has its own thread.
 struct Server {
     port: u16,
     stop: mpsc::Sender<()>,
@@ -30,7 +30,6 @@ struct Server {
 }
 
 impl Database {
-    /// Makes one.
     #[must_use]
     pub fn create() -> Self {
         static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
@@ -52,7 +51,7 @@ impl Database {
         self.server.url(&self.name)
     }
 
-    /// Runs statements; what they select.
+    /// Runs statements and returns their rows.
     #[track_caller]
     pub fn sql(&self, statements: &str) -> String {
         postgres::sql(&self.url(), statements)

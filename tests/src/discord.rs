@@ -1,11 +1,12 @@
-//! A receiver that speaks as Discord's webhooks do and refuses what Discord refuses.
+//! A mock of Discord's webhooks that rejects what Discord rejects.
 //!
-//! After Discord's documentation of Execute Webhook, of embeds, of versions and of rate limits: a
-//! message has a content or embeds; at most 10 embeds and 6000 characters in all of them; each part
-//! has a limit of its own and may not be empty; links are http or https. Refusals are JSON with
-//! `message` and `code`. Accepted messages are answered with 204, or with `wait=true` with 200 and the
-//! message. A path without a version is answered by version 6; up to version 7 `Retry-After` and
-//! `retry_after` are milliseconds, from version 8 on seconds. Versions below 6 are discontinued.
+//! It follows Discord's documentation of Execute Webhook, embeds, API versions and rate limits:
+//! - A message needs content or embeds: at most 10, with 6000 characters in total.
+//! - Each part has its own limit and must not be empty. Links are HTTP or HTTPS.
+//! - Errors are JSON with `message` and `code`.
+//! - Success is 204, or with `wait=true`, 200 and the message.
+//! - The default version is 6, and older ones are discontinued.
+//! - `Retry-After` and `retry_after` are milliseconds up to version 7, and seconds from version 8.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -21,40 +22,38 @@ use serde_json::{Value, json};
 use crate::background::{Served, Shared};
 use crate::wait;
 
-/// The one webhook that there is: its id and its secret.
+/// The ID and secret of the only webhook.
 const HOOK: (&str, &str) = ("123456789012345678", "canary5f1cdiscordsecret");
-/// The version that answers where the path names none.
+/// The API version for a path without one.
 const DEFAULT_VERSION: u32 = 6;
-/// The first version that counts the time to wait in seconds.
+/// The first version that reports retry delays in seconds.
 const SECONDS_SINCE: u32 = 8;
 /// The versions that are served.
 const VERSIONS: std::ops::RangeInclusive<u32> = 6..=10;
-/// Most characters in all embeds of a message.
+/// The maximum number of characters in all embeds of a message.
 const TOTAL_MAX: usize = 6000;
 
-/// One request that came in.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub struct Post {
-    /// When.
     pub at: Instant,
-    /// The body read.
     pub body: Value,
-    /// The version of the API that its path names.
+    /// The API version in the path.
     pub version: Option<u32>,
-    /// Whether it was asked to wait until the message is saved.
+    /// Whether the query had `wait=true`.
     pub waits: bool,
-    /// What was answered.
+    /// The status of the response.
     pub status: u16,
 }
 
 impl Post {
-    /// The title of its embed.
+    /// The title of the first embed.
     #[must_use]
     pub fn title(&self) -> &str {
         self.body["embeds"][0]["title"].as_str().unwrap_or_default()
     }
 
-    /// The value of a field of its embed; empty without such a field.
+    /// The value of a field of the first embed, or an empty string.
     #[must_use]
     pub fn field(&self, name: &str) -> &str {
         let fields = self.body["embeds"][0]["fields"].as_array();
@@ -69,19 +68,19 @@ impl Post {
 #[derive(Default)]
 struct Desk {
     posts: Vec<Post>,
-    /// Requests that are still to be limited, by the seconds that each has to wait.
+    /// The retry delays in seconds for upcoming requests that will be rate-limited.
     limits: Vec<f64>,
-    /// Whether somebody deleted the webhook.
+    /// Whether the webhook was deleted.
     is_deleted: bool,
 }
 
-/// The receiver; it ends when dropped.
+/// The mock server, which stops when it is dropped.
 pub struct Discord {
     served: Served<Desk>,
 }
 
 impl Discord {
-    /// Starts one with one webhook.
+    /// Starts a server with one webhook.
     #[must_use]
     pub fn start() -> Self {
         let router = axum::Router::new()
@@ -104,7 +103,7 @@ impl Discord {
         self.url().replace("/api/", &format!("/api/v{version}/"))
     }
 
-    /// The URL with another secret, which is none.
+    /// The webhook's URL with the specified secret.
     #[must_use]
     pub fn url_of(&self, secret: &str) -> String {
         format!(
@@ -114,10 +113,10 @@ impl Discord {
         )
     }
 
-    /// The next request is answered with 429 and has to wait for so many seconds.
+    /// Makes the next request return 429 with this retry delay.
     pub fn limit(&self, seconds: f64) {
-        let mut desk = self.served.lock();
-        desk.limits.push(seconds);
+        let mut state = self.served.lock();
+        state.limits.push(seconds);
     }
 
     /// Deletes the webhook.
@@ -128,38 +127,38 @@ impl Discord {
     /// Every request so far.
     #[must_use]
     pub fn posts(&self) -> Vec<Post> {
-        let desk = self.served.lock();
-        desk.posts.clone()
+        let state = self.served.lock();
+        state.posts.clone()
     }
 
-    /// Waits for an accepted message whose title begins so.
+    /// Waits for an accepted message whose title has this prefix.
     #[track_caller]
-    pub fn wait_for(&self, begins: &str, within: Duration) -> Post {
-        wait::until(&format!("{begins}… in Discord"), within, || {
-            let is_it = |post: &Post| post.status < 300 && post.title().starts_with(begins);
-            self.posts().into_iter().find(is_it)
+    pub fn wait_for(&self, prefix: &str, timeout: Duration) -> Post {
+        wait::until(&format!("{prefix}… in Discord"), timeout, || {
+            let matches = |post: &Post| post.status < 300 && post.title().starts_with(prefix);
+            self.posts().into_iter().find(matches)
         })
     }
 }
 
 async fn by_default(
-    desk: State<Shared<Desk>>,
+    state: State<Shared<Desk>>,
     Path((id, secret)): Path<(String, String)>,
     query: Query<HashMap<String, String>>,
     raw: Bytes,
 ) -> Response {
-    receive(&desk, None, (&id, &secret), &query, &raw)
+    receive(&state, None, (&id, &secret), &query, &raw)
 }
 
 async fn by_version(
-    desk: State<Shared<Desk>>,
+    state: State<Shared<Desk>>,
     Path((version, id, secret)): Path<(String, String, String)>,
     query: Query<HashMap<String, String>>,
     raw: Bytes,
 ) -> Response {
     let version = version.strip_prefix('v').and_then(|n| n.parse().ok());
     match version.filter(|version| VERSIONS.contains(version)) {
-        Some(version) => receive(&desk, Some(version), (&id, &secret), &query, &raw),
+        Some(version) => receive(&state, Some(version), (&id, &secret), &query, &raw),
         None => {
             let body = json!({ "message": "Invalid API version", "code": 50041 });
             (StatusCode::BAD_REQUEST, Json(body)).into_response()
@@ -168,7 +167,7 @@ async fn by_version(
 }
 
 fn receive(
-    desk: &Shared<Desk>,
+    state: &Shared<Desk>,
     version: Option<u32>,
     hook: (&str, &str),
     query: &HashMap<String, String>,
@@ -176,20 +175,20 @@ fn receive(
 ) -> Response {
     let body = serde_json::from_slice(raw).unwrap_or(Value::Null);
     let waits = query.get("wait").is_some_and(|wait| wait == "true");
-    let mut desk = desk.lock();
-    let judged = match desk.is_deleted {
+    let mut state = state.lock();
+    let validation = match state.is_deleted {
         true => Err(Refusal::UnknownWebhook),
         false => judge(hook, &body),
     };
-    let response = match desk.limits.is_empty() {
-        false => limited(desk.limits.remove(0), version.unwrap_or(DEFAULT_VERSION)),
-        true => match judged {
+    let response = match state.limits.is_empty() {
+        false => limited(state.limits.remove(0), version.unwrap_or(DEFAULT_VERSION)),
+        true => match validation {
             Ok(()) if waits => Json(json!({ "id": "1", "type": 0 })).into_response(),
             Ok(()) => StatusCode::NO_CONTENT.into_response(),
-            Err(refusal) => refused(&refusal),
+            Err(rejection) => refused(&rejection),
         },
     };
-    desk.posts.push(Post {
+    state.posts.push(Post {
         at: Instant::now(),
         body,
         version,
@@ -199,9 +198,9 @@ fn receive(
     response
 }
 
-/// The answer to a request beyond the webhook's limit.
+/// The response to a rate-limited request.
 fn limited(seconds: f64, version: u32) -> Response {
-    // The header says whole units, the body of later versions says it exactly.
+    // The header is a whole number. In later versions, the body has the exact delay.
     let (header, exact) = match version {
         SECONDS_SINCE.. => (seconds.ceil(), json!(seconds)),
         _ => {
@@ -238,7 +237,6 @@ fn limited(seconds: f64, version: u32) -> Response {
     response
 }
 
-/// Why a request is refused.
 #[derive(Debug, Eq, PartialEq)]
 enum Refusal {
     UnknownWebhook,
@@ -246,8 +244,8 @@ enum Refusal {
     Invalid(&'static str),
 }
 
-fn refused(refusal: &Refusal) -> Response {
-    let (status, message, code) = match refusal {
+fn refused(rejection: &Refusal) -> Response {
+    let (status, message, code) = match rejection {
         Refusal::UnknownWebhook => (StatusCode::NOT_FOUND, "Unknown Webhook", 10015),
         Refusal::EmptyMessage => (
             StatusCode::BAD_REQUEST,
@@ -257,7 +255,7 @@ fn refused(refusal: &Refusal) -> Response {
         Refusal::Invalid(_) => (StatusCode::BAD_REQUEST, "Invalid Form Body", 50035),
     };
     let mut body = json!({ "message": message, "code": code });
-    if let Refusal::Invalid(field) = refusal {
+    if let Refusal::Invalid(field) = rejection {
         body["errors"] = json!({ "embeds": { "0": { *field: { "_errors": [{
             "code": "BASE_TYPE_BAD_LENGTH",
             "message": "Must be within its limits in length.",
@@ -266,7 +264,7 @@ fn refused(refusal: &Refusal) -> Response {
     (status, Json(body)).into_response()
 }
 
-/// What Discord would say to a message.
+/// Validates a message as Discord would.
 fn judge((id, secret): (&str, &str), body: &Value) -> Result<(), Refusal> {
     if (id, secret) != HOOK {
         return Err(Refusal::UnknownWebhook);
@@ -292,7 +290,7 @@ fn judge((id, secret): (&str, &str), body: &Value) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The characters of an embed, if each of its parts is within its limit.
+/// Counts the characters of an embed, and checks the limit of each part.
 fn embed_size(embed: &Value) -> Result<usize, Refusal> {
     let part = |value: Option<&Value>, field: &'static str, max: usize| match value {
         None => Ok(0),
@@ -333,7 +331,7 @@ fn embed_size(embed: &Value) -> Result<usize, Refusal> {
     Ok(total)
 }
 
-/// Surrounding white space is taken off before anything is counted.
+/// The length in UTF-16 code units, without surrounding whitespace.
 fn size(text: &str) -> usize {
     text.trim().encode_utf16().count()
 }

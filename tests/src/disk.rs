@@ -1,7 +1,7 @@
-//! A small disk of its own, that a test can fill: a tmpfs in a mount namespace.
+//! A small disk that a test can fill: a tmpfs in a mount namespace.
 //!
-//! Only processes that are started inside see it. The test reaches its files through the process
-//! that keeps the namespace.
+//! Only processes in the namespace see it. The test accesses its files through the process that
+//! holds the namespace.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -15,19 +15,19 @@ use crate::process::{Plan, Process};
 use crate::wait;
 
 const START_WITHIN: Duration = Duration::from_secs(10);
-/// What fills the disk.
+/// The file that fills the disk.
 const FILLER: &str = "filler";
 
-/// The disk; it goes when dropped, with all that was written to it.
+/// The disk. Dropping it discards its contents.
 pub struct SmallDisk {
     keeper: Process,
     mounted: PathBuf,
 }
 
 impl SmallDisk {
-    /// Makes a disk of so many bytes, seen inside as this (existing, empty) folder.
+    /// Mounts a disk of this size on an existing, empty directory in a new namespace.
     #[must_use]
-    pub fn mount(folder: &Path, bytes: u64, log: &Path) -> Self {
+    pub fn mount(directory: &Path, bytes: u64, log: &Path) -> Self {
         let namespaces: &[&str] = if getuid().is_root() {
             &["--mount"]
         } else {
@@ -37,11 +37,11 @@ impl SmallDisk {
         let keeper = Plan::system("unshare")
             .args(namespaces)
             .args(["--", "sh", "-c", script, "sh", &bytes.to_string()])
-            .args([folder])
+            .args([directory])
             .start(log);
         let mut disk = Self {
             keeper,
-            mounted: folder.to_owned(),
+            mounted: directory.to_owned(),
         };
         wait::until_true("the small disk is there", START_WITHIN, || {
             disk.keeper.must_run();
@@ -50,7 +50,7 @@ impl SmallDisk {
         disk
     }
 
-    /// What to put before a program so that it runs inside.
+    /// The command prefix that runs a program in the namespace.
     #[must_use]
     pub fn enter(&self) -> Vec<OsString> {
         let keeper = self.keeper.id().to_string();
@@ -59,13 +59,13 @@ impl SmallDisk {
         } else {
             &["--user", "--preserve-credentials"]
         };
-        let mut words = vec!["nsenter", "--target", &keeper, "--mount"];
-        words.extend(user);
-        words.push("--");
-        words.into_iter().map(OsString::from).collect()
+        let mut prefix = vec!["nsenter", "--target", &keeper, "--mount"];
+        prefix.extend(user);
+        prefix.push("--");
+        prefix.into_iter().map(OsString::from).collect()
     }
 
-    /// Fills it to the last byte.
+    /// Fills the disk completely.
     pub fn fill(&self) {
         let path = self.outside(FILLER);
         let mut filler = File::create(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
@@ -84,12 +84,12 @@ impl SmallDisk {
         io::copy(&mut io::repeat(0).take(bytes), &mut filler).expect("the disk has room");
     }
 
-    /// Makes room again.
+    /// Deletes the filler file.
     pub fn make_room(&self) {
         fs::remove_file(self.outside(FILLER)).expect("the filler is there");
     }
 
-    /// The path by which this process reaches a file of it.
+    /// The path of a file on the disk, as seen from outside the namespace.
     #[must_use]
     pub fn outside(&self, name: &str) -> PathBuf {
         let inside = self

@@ -1,4 +1,4 @@
-//! A real name server, dnsmasq, with records of the test's own.
+//! A real DNS server, dnsmasq, with records that the test defines.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,17 +12,17 @@ use crate::{ports, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(10);
 
-/// A server on a port of loopback that knows nothing but its own records, and asks nobody.
+/// A loopback server that serves only its own records and forwards no queries.
 pub struct Dnsmasq {
-    // Dropped in this order: the server before its folder.
+    // Drop order: the server before its directory.
     server: Option<Process>,
     folder: TempDir,
     port: u16,
 }
 
 impl Dnsmasq {
-    /// Starts one with these records, each an option of dnsmasq such as `txt-record=example.com,text`. What else is asked
-    /// for below `example.com` does not exist; everything outside is refused.
+    /// Starts a server. Each record is a dnsmasq option such as `txt-record=example.com,text`.
+    /// Other names get NXDOMAIN below `example.com`, and REFUSED elsewhere.
     #[must_use]
     pub fn start(records: &[&str]) -> Self {
         let mut dnsmasq = Self {
@@ -34,7 +34,7 @@ impl Dnsmasq {
         dnsmasq
     }
 
-    /// Starts it on the port that it had, with other records; it ends before where it still runs.
+    /// Restarts the server on the same port with new records.
     pub fn start_again(&mut self, records: &[&str]) {
         self.server = None;
         let server = self
@@ -46,17 +46,16 @@ impl Dnsmasq {
         });
     }
 
-    /// Suspends it: its port stays open, and nothing comes from there.
+    /// Suspends the server. Its port stays open, but it does not respond.
     pub fn fall_silent(&self) {
         self.running().signal(Signal::STOP);
     }
 
-    /// Lets it go on.
+    /// Resumes the server.
     pub fn speak_again(&self) {
         self.running().signal(Signal::CONT);
     }
 
-    /// Where it listens.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         ([127, 0, 0, 1], self.port).into()
@@ -67,7 +66,7 @@ impl Dnsmasq {
     }
 }
 
-fn start(port: u16, records: &[&str], folder: &Path) -> Process {
+fn start(port: u16, records: &[&str], directory: &Path) -> Process {
     Plan::system("dnsmasq")
         .args([
             "--keep-in-foreground",
@@ -88,6 +87,6 @@ fn start(port: u16, records: &[&str], folder: &Path) -> Process {
         ])
         .args([format!("--port={port}")])
         .args(records.iter().map(|record| format!("--{record}")))
-        .folder(folder)
-        .start(&folder.join("log"))
+        .folder(directory)
+        .start(&directory.join("log"))
 }

@@ -1,5 +1,4 @@
-//! The documentation as its readers use it: pages, their blocks of code, and a folder in which
-//! what they say is done as written.
+//! Extracts code blocks from the documentation, and runs them verbatim in a temporary directory.
 
 use std::ffi::OsString;
 use std::fs;
@@ -12,10 +11,10 @@ use crate::cli::Done;
 use crate::process::Plan;
 use crate::{namespaces, programs};
 
-/// The blocks of a page that are written in a language, in their order.
+/// A page's code blocks in one language, in order.
 ///
 /// # Panics
-/// There is no such page, or no such block on it.
+/// The page does not exist or has no such block.
 #[must_use]
 pub fn blocks(page: &str, language: &str) -> Vec<String> {
     let found = fenced(&self::page(page), language);
@@ -50,41 +49,40 @@ fn fenced(text: &str, language: &str) -> Vec<String> {
     found.into_iter().map(|(_, block)| block).collect()
 }
 
-/// A reader's folder: a checkout's `proto` lies in it, programs of Vigilmon and of the Python
-/// environment are found by name.
+/// A reader's working directory. It contains the checkout's `proto`, and has Vigilmon and the
+/// Python environment in `PATH`.
 pub struct Reader {
     folder: TempDir,
 }
 
 impl Reader {
-    /// An empty folder but for the checkout.
     #[must_use]
     pub fn new() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-reader-").expect("a folder can be made");
-        symlink(root().join("proto"), folder.path().join("proto")).expect("the folder is empty");
-        Self { folder }
+        let directory = TempDir::with_prefix("vigilmon-reader-").expect("a folder can be made");
+        symlink(root().join("proto"), directory.path().join("proto")).expect("the folder is empty");
+        Self { folder: directory }
     }
 
-    /// The folder.
+    /// The working directory.
     #[must_use]
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Puts a file into it.
+    /// Writes a file in the working directory.
     pub fn write(&self, name: &str, text: &str) {
         let path = self.folder().join(name);
-        let folder = path.parent().expect("it lies in the folder");
-        fs::create_dir_all(folder).expect("the folder is ours");
+        let directory = path.parent().expect("it lies in the folder");
+        fs::create_dir_all(directory).expect("the folder is ours");
         fs::write(path, text).expect("the folder is ours");
     }
 
-    /// Calls a folder by another name too, as one would who has it there.
-    pub fn link(&self, there: &Path, name: &str) {
-        symlink(there, self.folder().join(name)).expect("nothing has that name yet");
+    /// Creates a symlink in the working directory.
+    pub fn link(&self, target: &Path, name: &str) {
+        symlink(target, self.folder().join(name)).expect("nothing has that name yet");
     }
 
-    /// A program of theirs, not started yet.
+    /// Prepares a program to run in the reader's environment.
     #[must_use]
     pub fn plan(&self, program: &str) -> Plan {
         let folder =
@@ -94,8 +92,8 @@ impl Reader {
             programs::python_directory(),
             programs::tests().join("apps/integrators"),
         ];
-        let theirs = std::env::var_os("PATH").unwrap_or_default();
-        let all = own.into_iter().chain(std::env::split_paths(&theirs));
+        let inherited = std::env::var_os("PATH").unwrap_or_default();
+        let all = own.into_iter().chain(std::env::split_paths(&inherited));
         let all: OsString = std::env::join_paths(all).expect("no folder has a colon");
         let client = self.folder().join("client");
         Plan::new(program)
@@ -106,27 +104,27 @@ impl Reader {
             .within(&namespaces::without_installation(self.folder()))
     }
 
-    /// Runs a program to its end.
+    /// Runs a program to completion.
     #[must_use]
     pub fn run(&self, program: &str, arguments: &[&str]) -> Done {
         let mut command = self.plan(program).args(arguments).command();
-        let done = command.output();
+        let output = command.output();
         let line = [&[program], arguments].concat();
-        Done::new(&line, &done.expect("the program can be started"))
+        Done::new(&line, &output.expect("the program can be started"))
     }
 
-    /// Types lines into a shell, all of which must work; what they printed.
+    /// Runs shell commands that must all succeed, and returns their stdout.
     #[track_caller]
     pub fn types(&self, lines: &str) -> String {
         self.must("sh", &["-euc", lines])
     }
 
-    /// Runs a program that must work; what it printed.
+    /// Runs a program that must succeed, and returns its stdout.
     #[track_caller]
     pub fn must(&self, program: &str, arguments: &[&str]) -> String {
-        let done = self.run(program, arguments);
-        assert_eq!(done.code, 0, "{}\n{}\n{}", done.line, done.out, done.err);
-        done.out
+        let output = self.run(program, arguments);
+        assert_eq!(output.code, 0, "{}\n{}\n{}", output.line, output.out, output.err);
+        output.out
     }
 }
 

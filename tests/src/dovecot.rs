@@ -27,11 +27,11 @@ impl Dovecot {
     /// Starts a server with a certificate and its key.
     #[must_use]
     pub fn start(identity: &[PathBuf; 2]) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-dovecot-").expect("a directory is created");
+        let directory = TempDir::with_prefix("vigilmon-dovecot-").expect("a directory is created");
         let account = unprivileged_account();
-        chown(folder.path(), account, account).expect("root may change the owner");
+        chown(directory.path(), account, account).expect("root may change the owner");
         for (file, name) in identity.iter().zip(["cert.pem", "key.pem"]) {
-            fs::copy(file, folder.path().join(name)).expect("the directory is writable");
+            fs::copy(file, directory.path().join(name)).expect("the directory is writable");
         }
         let [imap, pop3] = [(); 2].map(|()| [ports::free(), ports::free()]);
         let [user, group] = ["-un", "-gn"].map(|flag| {
@@ -44,7 +44,7 @@ impl Dovecot {
                 .trim()
                 .to_owned()
         });
-        let path = folder.path().display();
+        let path = directory.path().display();
         let listeners = |protocol: &str, [plain, tls]: [u16; 2]| {
             format!(
                 "service {protocol}-login {{\n chroot =\n inet_listener {protocol} {{\n port = {plain}\n }}\n \
@@ -60,20 +60,20 @@ impl Dovecot {
             listeners("imap", imap),
             listeners("pop3", pop3)
         );
-        let file = folder.path().join("dovecot.conf");
+        let file = directory.path().join("dovecot.conf");
         fs::write(&file, configuration).expect("the directory is writable");
         let mut server = Plan::system("dovecot")
             .args(["-F", "-c"])
             .args([file])
             .account(account)
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         wait::until_true("Dovecot has started", START_WITHIN, || {
             server.must_run();
             server.log().contains("starting up")
         });
         Self {
             _server: server,
-            _folder: folder,
+            _folder: directory,
             imap,
             pop3,
         }

@@ -11,7 +11,7 @@ use crate::{ports, programs, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(30);
 
-/// A server that serves, with a service `shop.v1.Cart` that does too.
+/// A server that initially reports SERVING, overall and for the service `shop.v1.Cart`.
 pub struct HealthServer {
     server: Process,
     port: u16,
@@ -19,20 +19,20 @@ pub struct HealthServer {
 }
 
 impl HealthServer {
-    /// Starts one; with the files of a certificate and its key over TLS.
+    /// Starts a server, with TLS if `identity` has a certificate and key file.
     #[must_use]
     pub fn start(identity: Option<&[PathBuf; 2]>) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-health-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-health-").expect("a folder can be made");
         let port = ports::free();
         let server = Plan::new(programs::python("python"))
             .args([programs::tests().join("apps/health/server.py")])
             .args([port.to_string()])
             .args(identity.into_iter().flatten())
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         let mut health = Self {
             server,
             port,
-            _folder: folder,
+            _folder: directory,
         };
         wait::until_true("the gRPC server listens", START_WITHIN, || {
             health.server.must_run();
@@ -41,13 +41,12 @@ impl HealthServer {
         health
     }
 
-    /// Its port on loopback.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// From now on says whether it serves.
+    /// Sets whether the server reports SERVING.
     pub fn serve(&self, serves: bool) {
         self.server
             .signal(if serves { Signal::USR2 } else { Signal::USR1 });

@@ -1,11 +1,11 @@
-//! The harness: real servers, receivers and targets for the tests, and the built programs.
+//! The test harness: runs Vigilmon's binaries, real servers, mock receivers and targets.
 //!
-//! Tests are plain functions that block; what serves them from within the test process (webhook
-//! receivers, targets) runs on a runtime of its own. Everything listens on loopback, on ports that
-//! nobody else has; every process ends with the value that started it, also when a test fails,
-//! and then prints the end of its log. Waiting is always for a condition, with a deadline.
+//! Tests are blocking functions. In-process servers (webhook receivers, targets) run on a separate
+//! runtime. Everything listens on exclusive loopback ports. A process is killed when its handle is
+//! dropped, and the end of its log is printed if the test failed. Tests always wait for a
+//! condition, with a deadline.
 //!
-//! A harness fails by panicking with a sentence that says what was expected.
+//! The harness fails by panicking with a message that states what was expected.
 
 pub mod agent;
 pub mod application;

@@ -1,5 +1,4 @@
-//! A real SMTP server, in the clear or encrypted, with or without a login, and the messages that it
-//! received.
+//! A real SMTP server with optional TLS and authentication, which records the messages it receives.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,24 +13,25 @@ use crate::{ports, programs, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(30);
 const DELIVERY_WITHIN: Duration = Duration::from_secs(30);
-/// The name of the file of the authority that signed the certificate.
+/// The file name of the CA certificate.
 const AUTHORITY: &str = "ca.pem";
 
-/// An answer for [`MailServer::refuse`]: the message is kept, but not acknowledged until the next call.
+/// A reply for [`MailServer::refuse`]: the message is stored, but not acknowledged until the next
+/// call.
 pub const HOLD: &str = "250 hold";
 
-/// How the way to a server is protected.
+/// The server's TLS mode.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Protection {
-    /// Not at all.
+    /// Plaintext.
     None,
-    /// Nothing is taken before STARTTLS.
+    /// STARTTLS is required.
     StartTls,
-    /// TLS from the first byte.
+    /// Implicit TLS.
     Wrapped,
 }
 
-/// A server that takes every message.
+/// A server that accepts every message by default.
 pub struct MailServer {
     server: Process,
     port: u16,
@@ -47,7 +47,6 @@ pub struct Mail {
     pub from: String,
     /// The envelope's recipients.
     pub to: Vec<String>,
-    /// The subject.
     pub subject: String,
     /// The text part.
     pub text: Option<String>,
@@ -59,55 +58,55 @@ pub struct Mail {
     pub received_at: f64,
     /// Whether it came over TLS.
     pub encrypted: bool,
-    /// Who logged in to send it.
+    /// The authenticated user.
     pub login: Option<String>,
-    /// How the client named itself.
+    /// The client's EHLO name.
     pub hello: String,
 }
 
 impl MailServer {
-    /// Starts one that anybody may use.
+    /// Starts a server without TLS or authentication.
     #[must_use]
     pub fn start() -> Self {
         Self::start_with(Protection::None, None)
     }
 
-    /// Starts one in the clear with further arguments of `apps/smtp/server.py`.
+    /// Starts a plaintext server with additional arguments for `apps/smtp/server.py`.
     #[must_use]
     pub fn start_as(arguments: &[&str]) -> Self {
         Self::launch(Protection::None, None, arguments)
     }
 
-    /// Starts one that is protected so, by a certificate of an authority of its own, and that takes
-    /// mail only from this user with this password.
+    /// Starts a server with this TLS mode and a private CA. `login` is the required user and
+    /// password.
     #[must_use]
     pub fn start_with(protection: Protection, login: Option<(&str, &str)>) -> Self {
         Self::launch(protection, login, &[])
     }
 
     fn launch(protection: Protection, login: Option<(&str, &str)>, arguments: &[&str]) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-mail-").expect("a folder can be made");
-        let kept = folder.path().join("kept");
+        let directory = TempDir::with_prefix("vigilmon-mail-").expect("a folder can be made");
+        let mailbox = directory.path().join("kept");
         let port = ports::free();
         let mut plan = Plan::new(programs::python("python"))
             .args([programs::tests().join("apps/smtp/server.py")])
             .args([port.to_string()])
-            .args([&kept])
+            .args([&mailbox])
             .args(arguments);
         match protection {
             Protection::None => {}
-            Protection::StartTls => plan = certified(plan, folder.path(), "--starttls"),
-            Protection::Wrapped => plan = certified(plan, folder.path(), "--wrapped"),
+            Protection::StartTls => plan = certified(plan, directory.path(), "--starttls"),
+            Protection::Wrapped => plan = certified(plan, directory.path(), "--wrapped"),
         }
         if let Some((user, password)) = login {
             plan = plan.args(["--user", user, "--password", password]);
         }
         let mut mail = Self {
-            server: plan.start(&folder.path().join("log")),
+            server: plan.start(&directory.path().join("log")),
             port,
             protection,
-            kept,
-            folder,
+            kept: mailbox,
+            folder: directory,
         };
         wait::until_true("the mail server listens", START_WITHIN, || {
             mail.server.must_run();
@@ -116,7 +115,7 @@ impl MailServer {
         mail
     }
 
-    /// Its URL, as `VIGILMON_SMTP_URL` takes it, for use without a login.
+    /// The URL for `VIGILMON_SMTP_URL`, without credentials.
     #[must_use]
     pub fn url(&self) -> String {
         self.url_for(None)
@@ -128,7 +127,7 @@ impl MailServer {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Its URL with a login.
+    /// The URL with optional credentials.
     #[must_use]
     pub fn url_for(&self, login: Option<(&str, &str)>) -> String {
         let (scheme, query) = match self.protection {
@@ -145,24 +144,24 @@ impl MailServer {
         url.into()
     }
 
-    /// From now on refuses these addresses with these answers, and takes all others. The address `DATA`
-    /// sets the reply to every message.
-    pub fn refuse(&self, refusals: &[(&str, &str)]) {
-        let lines = refusals
+    /// Rejects these addresses with these replies, and accepts all others. The address `DATA` sets
+    /// the reply to every message.
+    pub fn refuse(&self, rejections: &[(&str, &str)]) {
+        let lines = rejections
             .iter()
-            .map(|(address, answer)| format!("{address} {answer}\n"));
+            .map(|(address, reply)| format!("{address} {reply}\n"));
         let (new, file) = (self.folder.path().join("new"), "kept.refused");
-        // The server reads it at any time: it is there whole, or not yet.
+        // Replace the file atomically, because the server may read it at any time.
         fs::write(&new, lines.collect::<String>()).expect("the folder can be written to");
         fs::rename(new, self.folder.path().join(file)).expect("it is the same folder");
     }
 
-    /// The subjects of what one receiver got, in order.
+    /// The subjects of one recipient's messages, in order.
     #[must_use]
     pub fn subjects_to(&self, address: &str) -> Vec<String> {
         let messages = self.messages().into_iter();
-        let to_them = messages.filter(|mail| mail.to.iter().any(|to| to == address));
-        to_them.map(|mail| mail.subject).collect()
+        let received = messages.filter(|mail| mail.to.iter().any(|to| to == address));
+        received.map(|mail| mail.subject).collect()
     }
 
     /// The invitation, sign-up and reset links that one recipient received, in order.
@@ -188,14 +187,13 @@ impl MailServer {
         })
     }
 
-    /// The file that holds the authority by which its certificate is trusted.
+    /// The CA certificate file, if the server uses TLS.
     #[must_use]
     pub fn authority(&self) -> Option<PathBuf> {
         let file = self.folder.path().join(AUTHORITY);
         (self.protection != Protection::None).then_some(file)
     }
 
-    /// Ends it: from now on nobody takes mail.
     pub fn stop(&mut self) {
         self.server.kill();
     }
@@ -203,9 +201,9 @@ impl MailServer {
     /// All messages so far, in order.
     #[must_use]
     pub fn messages(&self) -> Vec<Mail> {
-        let kept = fs::read_to_string(&self.kept).unwrap_or_default();
+        let mailbox = fs::read_to_string(&self.kept).unwrap_or_default();
         // The last line may still be being written.
-        let whole = kept.rsplit_once('\n').map_or("", |(whole, _)| whole);
+        let whole = mailbox.rsplit_once('\n').map_or("", |(whole, _)| whole);
         whole
             .lines()
             .map(|line| serde_json::from_str(line).expect("a line is a message"))
@@ -213,12 +211,12 @@ impl MailServer {
     }
 }
 
-/// Makes an authority and a certificate for loopback, and adds what starts the server with it.
-fn certified(plan: Plan, folder: &Path, kind: &str) -> Plan {
+/// Creates a CA and a loopback certificate, and adds the server's TLS arguments.
+fn certified(plan: Plan, directory: &Path, mode_flag: &str) -> Plan {
     let authority = Authority::new();
-    fs::write(folder.join(AUTHORITY), authority.pem()).expect("the folder can be written to");
-    let [certificate, key] = authority.issue(folder, |_| {});
-    plan.args([kind, "--cert"])
+    fs::write(directory.join(AUTHORITY), authority.pem()).expect("the folder can be written to");
+    let [certificate, key] = authority.issue(directory, |_| {});
+    plan.args([mode_flag, "--cert"])
         .args([certificate])
         .args(["--key"])
         .args([key])

@@ -31,20 +31,19 @@ pub struct Mosquitto {
 }
 
 impl Mosquitto {
-    /// Starts it.
     #[must_use]
     pub fn start() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-mqtt-").expect("a directory can be created");
+        let directory = TempDir::with_prefix("vigilmon-mqtt-").expect("a directory can be created");
         let write = |name: &str, text: &str| {
-            fs::write(folder.path().join(name), text).expect("the directory is writable");
+            fs::write(directory.path().join(name), text).expect("the directory is writable");
         };
         let authority = Authority::new();
         write("ca.pem", authority.pem());
-        let [certificate, key] = authority.issue(folder.path(), |_| {});
+        let [certificate, key] = authority.issue(directory.path(), |_| {});
         let (certificate, key) = (certificate.display(), key.display());
         let hashed = Plan::system("mosquitto_passwd")
             .args(["-c", "-b", "passwords", USER, PASSWORD])
-            .folder(folder.path())
+            .folder(directory.path())
             .command()
             .status();
         assert!(hashed.expect("mosquitto_passwd is installed").success());
@@ -60,15 +59,15 @@ impl Mosquitto {
         write("config", &config);
         let mut server = Plan::system("mosquitto")
             .args(["-c", "config"])
-            .folder(folder.path())
-            .start(&folder.path().join("log"));
+            .folder(directory.path())
+            .start(&directory.path().join("log"));
         wait::until_true("Mosquitto listens", START_WITHIN, || {
             server.must_run();
             server.log().contains(" running")
         });
         Self {
             _server: server,
-            folder,
+            folder: directory,
             open_port,
             login_port,
             tls_port,

@@ -1,6 +1,6 @@
-//! Machines of their own in one network: network namespaces, joined by a bridge.
+//! Simulates several machines with network namespaces that are joined by a bridge.
 //!
-//! They go with the process that keeps them, and nothing of them is seen outside.
+//! They are invisible from outside, and disappear with the process that holds them.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::process::{Plan, Process};
 use crate::wait;
 
 const START_WITHIN: Duration = Duration::from_secs(10);
-/// Makes the machines that its arguments name. `ip netns` notes them below `/run`, here a private one.
+/// Creates one namespace per argument. `ip netns` registers them in `/run`, which is private here.
 const SCRIPT: &str = "
     mount -t tmpfs tmpfs /run
     ip link add bridge type bridge
@@ -31,17 +31,16 @@ const SCRIPT: &str = "
     echo joined
     exec sleep infinity";
 
-/// The network; it goes when dropped.
+/// The network, which is removed when it is dropped.
 pub struct Network {
     keeper: Process,
 }
 
 impl Network {
-    /// Makes machines with these names. The first has the address `10.77.0.1`, the second `10.77.0.2`,
-    /// and so on.
+    /// Creates machines with these names and the addresses `10.77.0.1`, `10.77.0.2`, and so on.
     ///
     /// # Panics
-    /// This system lets nobody make network namespaces: its own message says why.
+    /// The system does not allow network namespaces. The message includes its error.
     #[must_use]
     pub fn of(machines: &[&str], log: &Path) -> Self {
         let namespaces: &[&str] = match getuid().is_root() {
@@ -61,27 +60,27 @@ impl Network {
         network
     }
 
-    /// What to put before a program so that it runs on a machine.
+    /// The command prefix that runs a program on a machine.
     #[must_use]
     pub fn enter(&self, machine: &str) -> Vec<OsString> {
         let keeper = self.keeper.id();
-        let mut words = vec![
+        let mut prefix = vec![
             "nsenter".to_owned(),
             format!("--net=/proc/{keeper}/root/run/netns/{machine}"),
         ];
         if !getuid().is_root() {
-            words.push(format!("--user=/proc/{keeper}/ns/user"));
-            words.push("--preserve-credentials".to_owned());
+            prefix.push(format!("--user=/proc/{keeper}/ns/user"));
+            prefix.push("--preserve-credentials".to_owned());
         }
-        words.push("--".to_owned());
-        words.into_iter().map(OsString::from).collect()
+        prefix.push("--".to_owned());
+        prefix.into_iter().map(OsString::from).collect()
     }
 
     /// Gives a machine another address.
     pub fn add_address(&self, machine: &str, address: &str) {
-        let words = self.enter(machine);
-        let done = Command::new(&words[0])
-            .args(&words[1..])
+        let prefix = self.enter(machine);
+        let done = Command::new(&prefix[0])
+            .args(&prefix[1..])
             .args(["ip", "address", "add", address, "dev", "eth0"])
             .status();
         assert!(done.is_ok_and(|status| status.success()), "{address}");

@@ -96,20 +96,19 @@ impl Provider {
             "machine_clients": self.machine_clients,
             "email_in_id_token": dialect == Dialect::IdToken,
         });
-        let folder = TempDir::with_prefix("vigilmon-oidc-").expect("a directory can be created");
+        let directory = TempDir::with_prefix("vigilmon-oidc-").expect("a directory can be created");
         let mut process = Plan::new(programs::node_packages().join("node"))
             .args([programs::tests().join("apps/oidc/provider.mjs")])
             .args([settings.to_string()])
             .folder(programs::node_packages())
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         wait::until_true("the provider listens", START_WITHIN, || {
             process.must_run();
             process.log().contains("listening")
         });
-        self.running = Some((process, folder));
+        self.running = Some((process, directory));
     }
 
-    /// Stops it.
     pub fn stop(&mut self) {
         drop(self.running.take());
     }

@@ -1,12 +1,11 @@
-//! Ports for servers that cannot be told to take any free one.
+//! Allocates ports for servers that cannot bind to port 0.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below the range from which the system takes ports for outgoing connections, so that none of
-/// those is in the way when a server comes back to its port.
+/// Below the ephemeral range, so that no outgoing connection takes the port of a restarting server.
 const FIRST: u16 = 12_000;
 const COUNT: u16 = 18_000;
 

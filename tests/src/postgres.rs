@@ -16,7 +16,7 @@ use crate::{ports, programs, wait};
 const START_WITHIN: Duration = Duration::from_secs(30);
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 
-/// A cluster of its own, on a port of its own.
+/// A temporary database cluster on its own port.
 pub struct Postgres {
     folder: TempDir,
     account: Option<u32>,
@@ -25,7 +25,7 @@ pub struct Postgres {
 }
 
 impl Postgres {
-    /// Makes a cluster and starts it.
+    /// Creates a cluster and starts it.
     #[must_use]
     pub fn start() -> Self {
         Self::start_with(|_| String::new())
@@ -49,7 +49,7 @@ impl Postgres {
             if file
                 .path()
                 .extension()
-                .is_some_and(|ending| ending == "pem")
+                .is_some_and(|extension| extension == "pem")
             {
                 postgres.give(&file.path(), 0o600);
             }
@@ -67,7 +67,7 @@ impl Postgres {
         standby
     }
 
-    /// Starts PgBouncer before it, with two connections for all transactions; its URL.
+    /// Starts PgBouncer in transaction mode with two server connections. Returns its URL.
     #[must_use]
     pub fn start_pooler(&self) -> (Process, String) {
         let (pooler, port) = self.start_pooler_with("auth_type = any");
@@ -105,9 +105,9 @@ impl Postgres {
     }
 
     fn empty() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
         let postgres = Self {
-            folder,
+            folder: directory,
             account: unprivileged_account(),
             port: ports::free(),
             server: None,
@@ -116,15 +116,15 @@ impl Postgres {
         postgres
     }
 
-    /// Gives a file to the server's account.
+    /// Makes the server's account the owner of a file, and sets its mode.
     fn give(&self, path: &Path, mode: u32) {
         chown(path, self.account, self.account).expect("root may do that");
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("it is ours");
     }
 
-    /// Runs a program that makes the data folder.
+    /// Runs a program that creates the data directory.
     fn make(&self, program: &str, arguments: &[&str]) {
-        let made = Plan::new(programs::postgres(program))
+        let output = Plan::new(programs::postgres(program))
             .args(arguments)
             .args(["--no-sync", "-D"])
             .args([self.data()])
@@ -134,13 +134,13 @@ impl Postgres {
             .output()
             .expect("it can be started");
         assert!(
-            made.status.success(),
+            output.status.success(),
             "{program}: {}",
-            String::from_utf8_lossy(&made.stderr)
+            String::from_utf8_lossy(&output.stderr)
         );
     }
 
-    /// Starts it on the port that it had, and waits until it answers.
+    /// Starts the server on the same port, and waits until it is ready.
     pub fn start_again(&mut self) {
         let log = std::env::temp_dir().join(format!("{}.log", self.name()));
         let server = Plan::new(programs::postgres("postgres"))
@@ -159,8 +159,8 @@ impl Postgres {
         let ready = programs::postgres("pg_isready");
         wait::until_true("PostgreSQL answers", START_WITHIN, || {
             server.must_run();
-            let mut ask = Command::new(&ready);
-            ask.args([
+            let mut command = Command::new(&ready);
+            command.args([
                 "-q",
                 "-h",
                 "127.0.0.1",
@@ -169,27 +169,27 @@ impl Postgres {
                 "-p",
                 &self.port.to_string(),
             ]);
-            ask.status().is_ok_and(|status| status.success())
+            command.status().is_ok_and(|status| status.success())
         });
     }
 
-    /// Stops it as an operator would: connections are closed at once.
+    /// Performs a fast shutdown, which closes connections immediately.
     pub fn stop(&mut self) {
         let mut server = self.server.take().expect("it runs");
         server.signal(Signal::INT);
         server.wait(STOP_WITHIN);
     }
 
-    /// Ends it at once, without a checkpoint.
+    /// Stops the server immediately, without a checkpoint.
     pub fn crash(&mut self) {
         if let Some(mut server) = self.server.take() {
-            // Killed outright it would leave shared memory behind.
+            // SIGKILL would leak shared memory.
             server.signal(Signal::QUIT);
             server.wait(STOP_WITHIN);
         }
     }
 
-    /// Runs statements; what they select.
+    /// Runs statements and returns their rows.
     #[track_caller]
     pub fn sql(&self, statements: &str) -> String {
         sql(&self.url(), statements)
@@ -200,13 +200,13 @@ impl Postgres {
         self.port
     }
 
-    /// The id of its first process.
+    /// The PID of the postmaster.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.server.as_ref().expect("it runs").id()
     }
 
-    /// The URL of a database in it.
+    /// The URL of the `postgres` database.
     #[must_use]
     pub fn url(&self) -> String {
         format!("postgresql://app@127.0.0.1:{}/postgres", self.port)
@@ -247,7 +247,7 @@ pub(crate) fn sql(url: &str, statements: &str) -> String {
         .expect("it is piped")
         .write_all(statements.as_bytes())
         .expect("psql reads");
-    let done = psql.wait_with_output().expect("psql ends");
-    assert!(done.status.success(), "{statements}");
-    String::from_utf8_lossy(&done.stdout).trim().to_owned()
+    let output = psql.wait_with_output().expect("psql ends");
+    assert!(output.status.success(), "{statements}");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }

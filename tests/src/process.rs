@@ -1,4 +1,4 @@
-//! Processes that end with the test that started them, and their logs.
+//! Starts child processes that are killed when their test ends, and captures their logs.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::wait;
 
-/// How many lines of its log a process leaves when a test fails.
+/// The number of log lines printed when a test fails.
 const LOG_TAIL: usize = 60;
 
 /// The account for a server that must not run as root: `nobody`, if the tests run as root.
@@ -20,7 +20,7 @@ pub fn unprivileged_account() -> Option<u32> {
     rustix::process::getuid().is_root().then_some(NOBODY)
 }
 
-/// What to start, and as whom.
+/// A builder for a child process.
 pub struct Plan {
     program: PathBuf,
     arguments: Vec<OsString>,
@@ -31,7 +31,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Starts from a program; its environment is this process's without `VIGILMON_*` and `*_PROXY`.
+    /// The program inherits the environment, except for `VIGILMON_*` and `*_PROXY`.
     pub fn new(program: impl Into<PathBuf>) -> Self {
         let program = program.into();
         Self {
@@ -44,13 +44,12 @@ impl Plan {
         }
     }
 
-    /// Starts from a program that a system package provides.
+    /// Uses a program from a system package.
     #[must_use]
     pub fn system(name: &str) -> Self {
         Self::new(crate::programs::system(name))
     }
 
-    /// Adds arguments.
     #[must_use]
     pub fn args<A: AsRef<OsStr>>(mut self, arguments: impl IntoIterator<Item = A>) -> Self {
         self.arguments
@@ -58,7 +57,7 @@ impl Plan {
         self
     }
 
-    /// Sets a variable of its environment.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> Self {
         self.environment
@@ -66,24 +65,24 @@ impl Plan {
         self
     }
 
-    /// Sets the folder in which it runs.
+    /// Sets the working directory.
     #[must_use]
-    pub fn folder(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.folder = Some(folder.into());
+    pub fn folder(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.folder = Some(directory.into());
         self
     }
 
-    /// Runs it as another account, by its number.
+    /// Sets the user and group ID.
     #[must_use]
     pub fn account(mut self, account: Option<u32>) -> Self {
         self.account = account;
         self
     }
 
-    /// Puts words before it: a program that starts the other in some surroundings.
+    /// Sets a command prefix, such as `nsenter`.
     #[must_use]
-    pub fn within(mut self, words: &[OsString]) -> Self {
-        self.before = words.to_vec();
+    pub fn within(mut self, prefix: &[OsString]) -> Self {
+        self.before = prefix.to_vec();
         self
     }
 
@@ -111,13 +110,13 @@ impl Plan {
         // The disk of a test machine may be almost full.
         command.env("VIGILMON_MIN_FREE_SPACE", "0");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
-        if let Some(folder) = &self.folder {
-            command.current_dir(folder);
+        if let Some(directory) = &self.folder {
+            command.current_dir(directory);
         }
         command
     }
 
-    /// Starts it; what it prints goes to `log`, behind what is there already.
+    /// Starts the process and appends its output to `log`.
     #[must_use]
     pub fn start(&self, log: &Path) -> Process {
         let out = File::options().create(true).append(true).open(log);
@@ -150,31 +149,30 @@ pub struct Process {
 }
 
 impl Process {
-    /// Sends a signal.
     pub fn signal(&self, signal: Signal) {
         let id = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        // A process that is gone already needs no signal.
+        // The process may have exited already.
         let _ = kill_process(id.expect("a child has an id"), signal);
     }
 
-    /// Ends it as a power cut would, and waits until it is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     #[track_caller]
-    pub fn wait(&mut self, within: Duration) -> ExitStatus {
-        wait::until(&format!("{} ends", self.name), within, || self.ended())
+    pub fn wait(&mut self, timeout: Duration) -> ExitStatus {
+        wait::until(&format!("{} ends", self.name), timeout, || self.ended())
     }
 
-    /// How it ended; `None` while it runs.
+    /// The exit status, or `None` while the process runs.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("a child can be asked")
     }
 
-    /// Fails when it has ended; for use in waiting for what it should do.
+    /// Panics if the process has exited. Use it in polling loops to fail early.
     #[track_caller]
     pub fn must_run(&mut self) {
         if let Some(status) = self.ended() {
@@ -182,13 +180,13 @@ impl Process {
         }
     }
 
-    /// The number by which the system knows it.
+    /// The PID.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// What it has printed.
+    /// The output so far.
     #[must_use]
     pub fn log(&self) -> String {
         let bytes = fs::read(&self.log).unwrap_or_default();

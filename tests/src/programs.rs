@@ -46,7 +46,7 @@ pub fn build_messages() -> PathBuf {
     there(place("VIGILMON_TEST_BUILD", "tests/build.json"))
 }
 
-/// One of Vigilmon's programs, by its name.
+/// The path of a Vigilmon binary.
 #[must_use]
 pub fn vigilmon(name: &str) -> PathBuf {
     there(place("VIGILMON_TEST_PROGRAMS", "debug").join(name))
@@ -90,16 +90,16 @@ pub fn node_packages() -> PathBuf {
     there(place("VIGILMON_TEST_NODE", "tests/node"))
 }
 
-/// A folder of the tests' own files.
+/// The `tests` directory.
 #[must_use]
 pub fn tests() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 /// The path in a variable, or otherwise a path in the target directory.
-fn place(variable: &str, otherwise: &str) -> PathBuf {
-    if let Some(named) = std::env::var_os(variable) {
-        return named.into();
+fn place(variable: &str, default: &str) -> PathBuf {
+    if let Some(path) = std::env::var_os(variable) {
+        return path.into();
     }
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(
         || {
@@ -110,7 +110,7 @@ fn place(variable: &str, otherwise: &str) -> PathBuf {
         },
         PathBuf::from,
     );
-    target.join(otherwise)
+    target.join(default)
 }
 
 fn there(path: PathBuf) -> PathBuf {

@@ -30,14 +30,14 @@ impl Proxy {
     /// Starts Tinyproxy. `rules` are additional lines of its config file.
     #[must_use]
     pub fn http(requires_login: bool, rules: &str) -> Self {
-        Self::start("http", requires_login, |port, folder| {
+        Self::start("http", requires_login, |port, directory| {
             let login = requires_login.then(|| format!("BasicAuth {USER} {PASSWORD}"));
             let config = format!(
                 "Listen 127.0.0.1\nPort {port}\nTimeout 60\nLogFile \"requests\"\n\
                  LogLevel Connect\n{}\n{rules}\n",
                 login.unwrap_or_default()
             );
-            fs::write(folder.path().join("config"), config).expect("the directory is writable");
+            fs::write(directory.path().join("config"), config).expect("the directory is writable");
             Plan::system("tinyproxy").args(["-d", "-c", "config"])
         })
     }
@@ -58,11 +58,11 @@ impl Proxy {
         requires_login: bool,
         plan: impl FnOnce(u16, &TempDir) -> Plan,
     ) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
+        let directory = TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
         let port = ports::free();
-        let mut server = plan(port, &folder)
-            .folder(folder.path())
-            .start(&folder.path().join("log"));
+        let mut server = plan(port, &directory)
+            .folder(directory.path())
+            .start(&directory.path().join("log"));
         let address = format!("127.0.0.1:{port}");
         wait::until_true("the proxy listens", START_WITHIN, || {
             server.must_run();
@@ -70,7 +70,7 @@ impl Proxy {
         });
         Self {
             _server: server,
-            folder,
+            folder: directory,
             scheme,
             requires_login,
             address,

@@ -1,5 +1,5 @@
-//! A receiver of webhooks that verifies every signature with the published library, and that can
-//! misbehave.
+//! A webhook receiver that verifies every signature with the Standard Webhooks library, and can
+//! simulate failures.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -17,51 +17,48 @@ use crate::wait;
 /// The secret that tests share with their channels.
 pub const SECRET: &str = "whsec_dmlnaWxtb24tdGVzdHMtc2hhcmUtdGhpcy1zZWNyZXQ=";
 
-/// How the receiver answers.
+/// The receiver's response behavior.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub enum Manner {
-    /// 204.
+    /// Returns 204.
     #[default]
     Accept,
-    /// With this status.
+    /// Returns this status.
     Status(u16),
-    /// To another place, which is not there.
+    /// Redirects to `/elsewhere`.
     Redirect,
-    /// Not at all.
+    /// Never responds.
     Hang,
-    /// Asks to be left alone for so many seconds.
+    /// Returns 429 with this `Retry-After`, in seconds.
     Busy(u64),
-    /// 200, and a body without an end.
+    /// Returns 200 with an endless body.
     Endless,
 }
 
-/// One request that came in.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub struct Delivery {
-    /// When.
     pub at: Instant,
-    /// To which of its inboxes.
     pub inbox: String,
     /// The `webhook-id`.
     pub id: String,
-    /// All headers.
     pub headers: HeaderMap,
-    /// The body as it came.
+    /// The raw body.
     pub raw: Bytes,
-    /// The body read.
+    /// The parsed body.
     pub body: Value,
-    /// Whether it was accepted.
+    /// Whether the receiver accepted the request.
     pub accepted: bool,
 }
 
 impl Delivery {
-    /// Its type, such as `incident.opened`.
+    /// The event type, such as `incident.opened`.
     #[must_use]
     pub fn kind(&self) -> &str {
         self.body["type"].as_str().unwrap_or_default()
     }
 
-    /// The name of the monitor that it is about.
+    /// The monitor's name.
     #[must_use]
     pub fn monitor(&self) -> &str {
         self.body["data"]["monitor"]["name"]
@@ -100,13 +97,13 @@ struct Desk {
     forged: Vec<String>,
 }
 
-/// The receiver, with as many inboxes as it is sent to; it ends when dropped.
+/// A receiver with one inbox per URL path. It stops when it is dropped.
 pub struct Receiver {
     served: Served<Desk>,
 }
 
 impl Receiver {
-    /// Starts one that accepts everything.
+    /// Starts a receiver that accepts everything.
     #[must_use]
     pub fn start() -> Self {
         let router = axum::Router::new().route("/{inbox}", any(receive));
@@ -121,30 +118,31 @@ impl Receiver {
         format!("http://{}/{inbox}", self.served.address())
     }
 
-    /// From now on an inbox answers so.
-    pub fn behave(&self, inbox: &str, manner: Manner) {
-        let mut desk = self.served.lock();
-        desk.manners.insert(inbox.to_owned(), manner);
+    /// Sets how an inbox responds.
+    pub fn behave(&self, inbox: &str, behavior: Manner) {
+        let mut state = self.served.lock();
+        state.manners.insert(inbox.to_owned(), behavior);
     }
 
-    /// Every request so far; fails when one of them was not signed as it must be.
+    /// All requests to an inbox so far. Panics if any request had an invalid signature.
     #[track_caller]
     #[must_use]
     pub fn attempts(&self, inbox: &str) -> Vec<Delivery> {
-        let desk = self.served.lock();
+        let state = self.served.lock();
         assert!(
-            desk.forged.is_empty(),
+            state.forged.is_empty(),
             "signatures do not verify: {:?}",
-            desk.forged
+            state.forged
         );
-        desk.deliveries
+        state.deliveries
             .iter()
             .filter(|delivery| delivery.inbox == inbox)
             .cloned()
             .collect()
     }
 
-    /// What an inbox has accepted, one of each `webhook-id`; fails when two with one id differ.
+    /// The accepted requests, deduplicated by `webhook-id`. Panics if duplicates have different
+    /// bodies.
     #[track_caller]
     #[must_use]
     pub fn messages(&self, inbox: &str) -> Vec<Delivery> {
@@ -162,16 +160,16 @@ impl Receiver {
         messages
     }
 
-    /// Waits for a message in an inbox that is so.
+    /// Waits for a matching message in an inbox.
     #[track_caller]
     pub fn wait_for(
         &self,
         inbox: &str,
-        what: &str,
-        within: Duration,
+        description: &str,
+        timeout: Duration,
         is_it: impl Fn(&Delivery) -> bool,
     ) -> Delivery {
-        wait::until(&format!("{what} in inbox {inbox}"), within, || {
+        wait::until(&format!("{description} in inbox {inbox}"), timeout, || {
             self.messages(inbox)
                 .into_iter()
                 .find(|delivery| is_it(delivery))
@@ -180,35 +178,35 @@ impl Receiver {
 }
 
 async fn receive(
-    State(desk): State<Shared<Desk>>,
+    State(state): State<Shared<Desk>>,
     Path(inbox): Path<String>,
     headers: HeaderMap,
     raw: Bytes,
 ) -> Response {
-    let manner = {
-        let mut desk = desk.lock();
-        let manner = desk.manners.get(&inbox).cloned().unwrap_or_default();
+    let behavior = {
+        let mut state = state.lock();
+        let behavior = state.manners.get(&inbox).cloned().unwrap_or_default();
         let verifier = standardwebhooks::Webhook::new(SECRET).expect("the secret is one");
         let id = headers
             .get("webhook-id")
             .and_then(|id| id.to_str().ok())
             .unwrap_or_default();
         let body = serde_json::from_slice(&raw).unwrap_or(Value::Null);
-        if let Err(why) = verifier.verify(&raw, &headers) {
-            desk.forged.push(format!("{inbox} {id}: {why}"));
+        if let Err(error) = verifier.verify(&raw, &headers) {
+            state.forged.push(format!("{inbox} {id}: {error}"));
         }
-        desk.deliveries.push(Delivery {
+        state.deliveries.push(Delivery {
             at: Instant::now(),
             id: id.to_owned(),
             inbox,
             headers,
             raw,
             body,
-            accepted: matches!(manner, Manner::Accept | Manner::Endless),
+            accepted: matches!(behavior, Manner::Accept | Manner::Endless),
         });
-        manner
+        behavior
     };
-    match manner {
+    match behavior {
         Manner::Accept => StatusCode::NO_CONTENT.into_response(),
         Manner::Status(status) => StatusCode::from_u16(status)
             .expect("a test names a real status")

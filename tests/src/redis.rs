@@ -11,7 +11,7 @@ use crate::{ports, wait};
 const START_WITHIN: Duration = Duration::from_secs(20);
 const STOP_WITHIN: Duration = Duration::from_secs(10);
 
-/// A server of its own, on a port of its own, that keeps nothing on disk.
+/// A server on its own port, without persistence.
 pub struct Redis {
     server: Option<Process>,
     folder: TempDir,
@@ -20,18 +20,17 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// Starts one.
     #[must_use]
     pub fn start() -> Self {
         Self::start_with("")
     }
 
-    /// Starts one with these lines of `redis.conf`.
+    /// Starts a server with these lines of `redis.conf`.
     #[must_use]
     pub fn start_with(settings: &str) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-redis-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-redis-").expect("a folder can be made");
         let mut redis = Self {
-            folder,
+            folder: directory,
             port: ports::free(),
             server: None,
             settings: settings.to_owned(),
@@ -40,7 +39,7 @@ impl Redis {
         redis
     }
 
-    /// Starts it on the port that it had, and waits until it answers.
+    /// Starts the server on the same port, and waits until it accepts connections.
     pub fn start_again(&mut self) {
         let file = self.folder.path().join("redis.conf");
         std::fs::write(&file, &self.settings).expect("the directory is writable");
@@ -65,7 +64,7 @@ impl Redis {
         });
     }
 
-    /// Stops it as an operator would.
+    /// Stops the server gracefully.
     pub fn stop(&mut self) {
         let mut server = self.server.take().expect("it runs");
         server.signal(Signal::TERM);
@@ -77,7 +76,6 @@ impl Redis {
         self.port
     }
 
-    /// Its URL.
     #[must_use]
     pub fn url(&self) -> String {
         format!("redis://127.0.0.1:{}/0", self.port)

@@ -25,7 +25,7 @@ pub mod twilio;
 
 pub use mock::{Mock, Received, Response};
 
-/// In every secret of these receivers.
+/// A marker in every secret of these mocks, for detecting leaks.
 pub const CANARY: &str = "canary5f1c";
 pub const PAGERDUTY_KEY: &str = "canary5f1c0123456789abcdef012345";
 pub const TELEGRAM_TOKEN: &str = "123456:canary5f1c-x_y";
@@ -33,10 +33,10 @@ pub const TELEGRAM_TOKEN: &str = "123456:canary5f1c-x_y";
 pub const GROUP: i64 = -42;
 pub const SUPERGROUP: i64 = -1_001_557_912_345;
 
-/// What was taken, and by which service.
+/// The accepted payloads, each with its service.
 type Taken = Vec<(&'static str, Value)>;
 
-/// The receivers; they end when dropped.
+/// The mock server, which stops when it is dropped.
 pub struct Services(Served<Taken>);
 
 impl Services {
@@ -52,24 +52,24 @@ impl Services {
         format!("http://{}{path}", self.0.address())
     }
 
-    /// What a service has taken, once that is at least so many.
+    /// The payloads that a service has accepted, once there are at least `count`.
     #[track_caller]
-    pub fn wait_for(&self, service: &str, count: usize, within: Duration) -> Vec<Value> {
-        wait::until(&format!("{service} has taken {count}"), within, || {
+    pub fn wait_for(&self, service: &str, count: usize, timeout: Duration) -> Vec<Value> {
+        wait::until(&format!("{service} has taken {count}"), timeout, || {
             let all = self.0.lock();
-            let own = all.iter().filter(|(by, _)| *by == service);
-            let own: Vec<Value> = own.map(|(_, body)| body.clone()).collect();
-            (own.len() >= count).then_some(own)
+            let payloads = all.iter().filter(|(by, _)| *by == service);
+            let payloads: Vec<Value> = payloads.map(|(_, body)| body.clone()).collect();
+            (payloads.len() >= count).then_some(payloads)
         })
     }
 }
 
 async fn receive(
-    State(taken): State<Shared<Taken>>,
+    State(accepted): State<Shared<Taken>>,
     uri: Uri,
     Json(body): Json<Value>,
 ) -> (StatusCode, Json<Value>) {
-    let (service, (status, answer)) = match uri.path() {
+    let (service, (status, response)) = match uri.path() {
         "/v2/enqueue" => ("pagerduty", pagerduty(&body)),
         "/" => ("ntfy", ntfy(&body)),
         "/workflows/usual" => (teams("teams", attachment(&body)), (202, Value::Null)),
@@ -78,11 +78,11 @@ async fn receive(
         path => ("", (404, json!({ "error": format!("{path} not found") }))),
     };
     if status < 300 {
-        taken.lock().push((service, body));
+        accepted.lock().push((service, body));
     }
     (
         StatusCode::from_u16(status).expect("it is one"),
-        Json(answer),
+        Json(response),
     )
 }
 
@@ -96,7 +96,7 @@ fn has_up_to(value: &Value, max: usize) -> bool {
 
 fn pagerduty(event: &Value) -> (u16, Value) {
     let payload = &event["payload"];
-    let is_whole = match text(&event["event_action"]) {
+    let is_complete = match text(&event["event_action"]) {
         "trigger" => {
             has_up_to(&payload["summary"], 1024)
                 && !text(&payload["source"]).is_empty()
@@ -106,7 +106,7 @@ fn pagerduty(event: &Value) -> (u16, Value) {
         _ => false,
     };
     let error = match text(&event["routing_key"]).len() {
-        32 if is_whole => return (202, json!({ "status": "success" })),
+        32 if is_complete => return (202, json!({ "status": "success" })),
         32 => "Event object is invalid",
         _ => "Length of 'routing_key' is incorrect (should be 32 characters)",
     };

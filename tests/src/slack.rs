@@ -1,9 +1,10 @@
-//! A receiver that speaks as Slack's incoming webhooks do and refuses what Slack refuses.
+//! A mock of Slack's incoming webhooks that rejects what Slack rejects.
 //!
-//! After Slack's documentation of incoming webhooks, of Block Kit and of rate limits: the payload
-//! is JSON; it has a text or blocks or attachments; at most 50 blocks, of types that exist; a
-//! header is plain text of at most 150 characters, a section's text has at most 3000; whatever is
-//! wrong is answered with 400 and one word. Accepted messages are answered with 200 and `ok`.
+//! It follows Slack's documentation of incoming webhooks, Block Kit and rate limits:
+//! - The payload is JSON with text, blocks or attachments.
+//! - There are at most 50 blocks, all of known types.
+//! - A header is plain text of at most 150 characters, and a section has at most 3000.
+//! - An invalid payload gets 400 and an error code. Success is 200 and `ok`.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +18,7 @@ use serde_json::Value;
 use crate::background::{Served, Shared};
 use crate::wait;
 
-/// Most blocks of a message or an attachment.
+/// The maximum number of blocks in a message or attachment.
 const BLOCKS_MAX: usize = 50;
 /// Longest text of a block.
 const TEXT_MAX: usize = 3000;
@@ -34,17 +35,15 @@ const BLOCKS: [&str; 8] = [
     "section",
     "video",
 ];
-/// The path of the one webhook that there is; the last part is its secret.
+/// The path of the only webhook. The last segment is its secret.
 const HOOK: &str = "/services/T0000/B0000/canary5f1cslacksecret";
 
-/// One request that came in.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub struct Post {
-    /// When.
     pub at: Instant,
-    /// The body read.
     pub body: Value,
-    /// What was answered.
+    /// The status of the response.
     pub status: u16,
 }
 
@@ -55,7 +54,7 @@ impl Post {
         self.body["text"].as_str().unwrap_or_default()
     }
 
-    /// All that its blocks say, a line each block.
+    /// The text of all blocks, one per line.
     #[must_use]
     pub fn blocks(&self) -> String {
         let attached = self.body["attachments"][0]["blocks"].as_array();
@@ -69,17 +68,17 @@ impl Post {
 #[derive(Default)]
 struct Desk {
     posts: Vec<Post>,
-    /// Answers that come before the usual one: a status, and seconds to wait.
+    /// Queued error responses: the status, the body and `Retry-After` in seconds.
     refusals: Vec<(u16, &'static str, Option<u64>)>,
 }
 
-/// The receiver; it ends when dropped.
+/// The mock server, which stops when it is dropped.
 pub struct Slack {
     served: Served<Desk>,
 }
 
 impl Slack {
-    /// Starts one with one webhook.
+    /// Starts a server with one webhook.
     #[must_use]
     pub fn start() -> Self {
         let router = axum::Router::new().route("/{*path}", post(receive));
@@ -100,51 +99,51 @@ impl Slack {
         format!("http://{}{path}", self.served.address())
     }
 
-    /// The next request is answered so, whatever it is, with a `Retry-After` of so many seconds.
-    pub fn refuse(&self, status: u16, word: &'static str, retry_after: Option<u64>) {
-        let mut desk = self.served.lock();
-        desk.refusals.push((status, word, retry_after));
+    /// Rejects the next request with this response. `retry_after` is in seconds.
+    pub fn refuse(&self, status: u16, reply: &'static str, retry_after: Option<u64>) {
+        let mut state = self.served.lock();
+        state.refusals.push((status, reply, retry_after));
     }
 
     /// Every request so far.
     #[must_use]
     pub fn posts(&self) -> Vec<Post> {
-        let desk = self.served.lock();
-        desk.posts.clone()
+        let state = self.served.lock();
+        state.posts.clone()
     }
 
-    /// Waits for an accepted message whose text begins so.
+    /// Waits for an accepted message whose text has this prefix.
     #[track_caller]
-    pub fn wait_for(&self, begins: &str, within: Duration) -> Post {
-        wait::until(&format!("{begins}… in Slack"), within, || {
-            let is_it = |post: &Post| post.status == 200 && post.text().starts_with(begins);
-            self.posts().into_iter().find(is_it)
+    pub fn wait_for(&self, prefix: &str, timeout: Duration) -> Post {
+        wait::until(&format!("{prefix}… in Slack"), timeout, || {
+            let matches = |post: &Post| post.status == 200 && post.text().starts_with(prefix);
+            self.posts().into_iter().find(matches)
         })
     }
 }
 
 async fn receive(
-    State(desk): State<Shared<Desk>>,
+    State(state): State<Shared<Desk>>,
     Path(path): Path<String>,
     headers: HeaderMap,
     raw: Bytes,
 ) -> Response {
     let body = serde_json::from_slice(&raw).unwrap_or(Value::Null);
-    let mut desk = desk.lock();
-    let (status, word, retry_after) = match desk.refusals.is_empty() {
-        false => desk.refusals.remove(0),
+    let mut state = state.lock();
+    let (status, reply, retry_after) = match state.refusals.is_empty() {
+        false => state.refusals.remove(0),
         true => match judge(&path, &headers, &body) {
             Ok(()) => (200, "ok", None),
-            Err((status, word)) => (status, word, None),
+            Err((status, reply)) => (status, reply, None),
         },
     };
-    desk.posts.push(Post {
+    state.posts.push(Post {
         at: Instant::now(),
         body,
         status,
     });
     let code = StatusCode::from_u16(status).expect("a status of Slack's");
-    let mut response = (code, word).into_response();
+    let mut response = (code, reply).into_response();
     if let Some(seconds) = retry_after {
         response
             .headers_mut()
@@ -153,7 +152,7 @@ async fn receive(
     response
 }
 
-/// What Slack would say to a payload.
+/// Validates a payload as Slack would.
 fn judge(path: &str, headers: &HeaderMap, body: &Value) -> Result<(), (u16, &'static str)> {
     if format!("/{path}") != HOOK {
         return Err((404, "no_service"));
@@ -206,15 +205,15 @@ fn is_block(block: &Value) -> bool {
 }
 
 fn is_text(text: &Value, max: usize) -> bool {
-    let said = text["text"].as_str().unwrap_or_default();
+    let content = text["text"].as_str().unwrap_or_default();
     let kind = text["type"].as_str().unwrap_or_default();
-    // `emoji` belongs to plain text alone, `verbatim` to mrkdwn.
-    let fits = match kind {
+    // `emoji` is valid only for plain text, and `verbatim` only for mrkdwn.
+    let has_valid_keys = match kind {
         "plain_text" => text.get("verbatim").is_none(),
         "mrkdwn" => text.get("emoji").is_none(),
         _ => false,
     };
-    fits && (1..=max).contains(&said.encode_utf16().count())
+    has_valid_keys && (1..=max).contains(&content.encode_utf16().count())
 }
 
 #[cfg(test)]

@@ -22,10 +22,10 @@ impl Sshd {
     /// Starts a server with a new host key.
     #[must_use]
     pub fn start() -> Self {
-        let folder = TempDir::with_prefix("vigilmon-sshd-").expect("a directory is created");
+        let directory = TempDir::with_prefix("vigilmon-sshd-").expect("a directory is created");
         let account = unprivileged_account();
-        chown(folder.path(), account, account).expect("root may change the owner");
-        let (key, log) = (folder.path().join("key"), folder.path().join("log"));
+        chown(directory.path(), account, account).expect("root may change the owner");
+        let (key, log) = (directory.path().join("key"), directory.path().join("log"));
         let mut keygen = Plan::system("ssh-keygen")
             .args(["-q", "-t", "ed25519", "-N", "", "-f"])
             .args([&key])
@@ -55,7 +55,7 @@ impl Sshd {
         });
         Self {
             server,
-            _folder: folder,
+            _folder: directory,
             port,
         }
     }

@@ -1,6 +1,6 @@
-//! A web site that answers as the test says, to each region as the test says.
+//! An HTTP target whose responses a test can configure per region.
 //!
-//! Regions are told apart by the `User-Agent` of Vigilmon's agents.
+//! It identifies the region by the agent's `User-Agent`.
 
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
@@ -13,25 +13,23 @@ use http::{HeaderMap, StatusCode, header};
 use crate::background::{Served, Shared};
 use crate::wait;
 
-/// How the site answers.
+/// How the site responds.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Behaviour {
-    /// With this status,
     pub status: u16,
-    /// this body,
     pub body: String,
-    /// after this long.
+    /// The delay before the response.
     pub after: Duration,
 }
 
 impl Behaviour {
-    /// All is well.
+    /// A healthy response: 200, immediately.
     #[must_use]
     pub fn well() -> Self {
         Self::status(200)
     }
 
-    /// Answers with a status at once.
+    /// Returns this status immediately.
     #[must_use]
     pub fn status(status: u16) -> Self {
         let body = format!("status {status}\n");
@@ -42,7 +40,7 @@ impl Behaviour {
         }
     }
 
-    /// Does not answer in any time that a check would wait.
+    /// Hangs for longer than any check's timeout.
     #[must_use]
     pub fn silent() -> Self {
         Self {
@@ -51,7 +49,7 @@ impl Behaviour {
         }
     }
 
-    /// Answers well, but with another body.
+    /// Returns 200 with this body.
     #[must_use]
     pub fn body(body: &str) -> Self {
         Self {
@@ -61,31 +59,27 @@ impl Behaviour {
     }
 }
 
-/// One request that the site got.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub struct Hit {
-    /// When it came.
     pub at: Instant,
-    /// From which region, empty when it names none.
+    /// Empty if the `User-Agent` has no region.
     pub region: String,
-    /// Its path.
     pub path: String,
-    /// Its headers.
     pub headers: HeaderMap,
-    /// The status that it is answered with.
+    /// The status of the response.
     pub status: u16,
 }
 
-/// How many requests a site takes; others it answers with 429.
+/// A rate limit. Excess requests get 429.
 #[derive(Clone, Copy, Debug)]
 pub struct RateLimit {
-    /// In a second.
+    /// Requests per second.
     pub each_second: f64,
-    /// At once.
+    /// The burst size.
     pub at_once: f64,
 }
 
-/// A rate limit, and how many requests may come now.
 struct Limited {
     limit: RateLimit,
     left: f64,
@@ -97,11 +91,11 @@ impl Limited {
         let refilled = (now - self.at).as_secs_f64() * self.limit.each_second;
         self.left = (self.left + refilled).min(self.limit.at_once);
         self.at = now;
-        let takes = self.left >= 1.0;
-        if takes {
+        let is_allowed = self.left >= 1.0;
+        if is_allowed {
             self.left -= 1.0;
         }
-        takes
+        is_allowed
     }
 }
 
@@ -114,13 +108,13 @@ struct Site {
     hits: Vec<Hit>,
 }
 
-/// The site; it ends when dropped.
+/// The site, which stops when it is dropped.
 pub struct Target {
     served: Served<Site>,
 }
 
 impl Target {
-    /// Starts a site that is well.
+    /// Starts a healthy site.
     #[must_use]
     pub fn start() -> Self {
         Self::start_at(Ipv4Addr::LOCALHOST)
@@ -135,13 +129,12 @@ impl Target {
         }
     }
 
-    /// Its URL.
     #[must_use]
     pub fn url(&self) -> String {
         format!("http://{}/health", self.served.address())
     }
 
-    /// From now on it takes no more requests than that.
+    /// Sets the rate limit.
     pub fn limit(&self, limit: RateLimit) {
         self.served.lock().limited = Some(Limited {
             limit,
@@ -150,7 +143,7 @@ impl Target {
         });
     }
 
-    /// From now on it answers so to all regions, whatever was said of single ones.
+    /// Sets the response for all regions, and clears per-region overrides.
     pub fn behave(&self, behaviour: Behaviour) {
         let mut site = self.served.lock();
         site.regions.clear();
@@ -158,13 +151,13 @@ impl Target {
         site.everywhere = Some(behaviour);
     }
 
-    /// From now on it answers so to one region.
+    /// Sets the response for one region.
     pub fn behave_in(&self, region: &str, behaviour: Behaviour) {
         let mut site = self.served.lock();
         site.regions.insert(region.to_owned(), behaviour);
     }
 
-    /// The next request of one region alone is answered so.
+    /// Sets the response to only the next request from one region.
     pub fn behave_once_in(&self, region: &str, behaviour: Behaviour) {
         let mut site = self.served.lock();
         site.once.insert(region.to_owned(), behaviour);
@@ -183,15 +176,15 @@ impl Target {
         site.hits.iter().filter(|hit| hit.region == region).count()
     }
 
-    /// Waits until each of these regions has asked `more` times again.
+    /// Waits for `more` additional requests from each of these regions.
     #[track_caller]
-    pub fn wait_for_hits(&self, regions: &[&str], more: usize, within: Duration) {
+    pub fn wait_for_hits(&self, regions: &[&str], more: usize, timeout: Duration) {
         let before: Vec<usize> = regions
             .iter()
             .map(|region| self.hits_from(region))
             .collect();
-        let what = format!("{regions:?} each ask {more} times more");
-        wait::until_true(&what, within, || {
+        let description = format!("{regions:?} each ask {more} times more");
+        wait::until_true(&description, timeout, || {
             let mut each = regions.iter().zip(&before);
             each.all(|(region, before)| self.hits_from(region) >= before + more)
         });
@@ -206,11 +199,11 @@ async fn answer(State(site): State<Shared<Site>>, request: Request) -> Response 
         let usual = site.regions.get(&region).or(site.everywhere.as_ref());
         let behaviour = once.or_else(|| usual.cloned());
         let now = Instant::now();
-        let takes = site
+        let is_allowed = site
             .limited
             .as_mut()
-            .is_none_or(|limited| limited.takes(now));
-        let behaviour = match takes {
+            .is_none_or(|bucket| bucket.takes(now));
+        let behaviour = match is_allowed {
             true => behaviour.unwrap_or_else(Behaviour::well),
             false => Behaviour::status(429),
         };
@@ -228,7 +221,7 @@ async fn answer(State(site): State<Shared<Site>>, request: Request) -> Response 
     (status, behaviour.body).into_response()
 }
 
-/// `us-east` of `Vigilmon/1.0 (region=us-east; +https://…)`.
+/// Extracts `us-east` from `Vigilmon/1.0 (region=us-east; +https://…)`.
 fn region(headers: &HeaderMap) -> String {
     let agent = headers
         .get(header::USER_AGENT)

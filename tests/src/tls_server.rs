@@ -1,4 +1,4 @@
-//! `openssl s_server`, which answers each line with its letters in reverse.
+//! Runs `openssl s_server`, which echoes each line reversed.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::{ports, wait};
 
 const START_WITHIN: Duration = Duration::from_secs(20);
 
-/// A server that speaks TLS and no protocol of the web.
+/// A TLS server without HTTP.
 pub struct TlsServer {
     server: Process,
     port: u16,
@@ -18,20 +18,20 @@ pub struct TlsServer {
 }
 
 impl TlsServer {
-    /// Starts one with a certificate and its key.
+    /// Starts a server with a certificate and its key.
     #[must_use]
     pub fn start([certificate, key]: &[PathBuf; 2]) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-tls-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-tls-").expect("a folder can be made");
         let port = ports::free();
         let server = Plan::system("openssl")
             .args(["s_server", "-rev", "-accept", &format!("127.0.0.1:{port}")])
             .args(["-cert".as_ref(), certificate.as_path()])
             .args(["-key".as_ref(), key.as_path()])
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         let mut tls = Self {
             server,
             port,
-            _folder: folder,
+            _folder: directory,
         };
         wait::until_true("openssl listens", START_WITHIN, || {
             tls.server.must_run();
@@ -40,13 +40,11 @@ impl TlsServer {
         tls
     }
 
-    /// Its port on loopback.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// Ends it.
     pub fn stop(&mut self) {
         self.server.kill();
     }

@@ -1,4 +1,4 @@
-//! `vigilmon up`, as a user starts it, or the coordinator alone.
+//! Runs `vigilmon up` or a standalone coordinator.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -13,13 +13,13 @@ use crate::process::{Plan, Process};
 use crate::programs;
 use crate::{background, ports, wait};
 
-/// The regions that `up` has when none are named.
+/// The default regions of `up`.
 pub const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
 const START_WITHIN: Duration = Duration::from_secs(60);
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 
-/// How to start it.
+/// Startup options.
 #[derive(Clone)]
 pub struct Options {
     program: String,
@@ -30,7 +30,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// As the README says.
+    /// `vigilmon up`, as in the README.
     #[must_use]
     pub fn new() -> Self {
         let owners = std::env::var("VIGILMON_TEST_OWNERS");
@@ -44,8 +44,8 @@ impl Options {
         }
     }
 
-    /// The coordinator alone, as its operator starts it: agents are processes of their own. It may
-    /// reach loopback, where the tests' receivers are.
+    /// A standalone coordinator without agents. It may connect to loopback, where the tests'
+    /// receivers are.
     #[must_use]
     pub fn coordinator() -> Self {
         let options = Self {
@@ -55,7 +55,7 @@ impl Options {
         options.args(&["--allow-net", "127.0.0.0/8"])
     }
 
-    /// On the embedded stores, also where `VIGILMON_TEST_STORE=postgres` gives each test a database.
+    /// Uses the embedded stores even with `VIGILMON_TEST_STORE=postgres`.
     #[must_use]
     pub fn embedded(self) -> Self {
         Self {
@@ -64,7 +64,7 @@ impl Options {
         }
     }
 
-    /// With a variable of the environment.
+    /// Sets an environment variable.
     #[must_use]
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));
@@ -78,7 +78,7 @@ impl Options {
             .env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
     }
 
-    /// With more arguments.
+    /// Adds arguments.
     #[must_use]
     pub fn args(mut self, arguments: &[&str]) -> Self {
         self.arguments
@@ -86,16 +86,16 @@ impl Options {
         self
     }
 
-    /// In some surroundings.
+    /// Sets a command prefix, such as `nsenter`.
     #[must_use]
-    pub fn within(self, words: &[OsString]) -> Self {
+    pub fn within(self, prefix: &[OsString]) -> Self {
         Self {
-            within: words.to_vec(),
+            within: prefix.to_vec(),
             ..self
         }
     }
 
-    /// The same program, ended at the named point.
+    /// Makes the process crash at this fault point.
     #[must_use]
     pub fn fault(mut self, point: &str) -> Self {
         self.program.push_str("-with-fault-points");
@@ -109,9 +109,9 @@ impl Default for Options {
     }
 }
 
-/// A running `vigilmon up`, or coordinator, with a data folder of its own.
+/// A running `vigilmon up` or coordinator, with its own data directory.
 pub struct Up {
-    // Dropped in this order: the process first, then the folder with its log.
+    // Drop order: the process first, then the directory with its log.
     process: Process,
     database: Option<Database>,
     folder: TempDir,
@@ -120,7 +120,7 @@ pub struct Up {
 }
 
 impl Up {
-    /// Starts it in an empty folder and waits until it is ready.
+    /// Starts the process in an empty directory and waits until it is ready.
     #[must_use]
     pub fn start(options: &Options) -> Self {
         Self::start_in(
@@ -129,15 +129,15 @@ impl Up {
         )
     }
 
-    /// Starts it with `data` in this folder and waits until it is ready.
+    /// Starts the process with `data` in this directory and waits until it is ready.
     #[must_use]
-    pub fn start_in(folder: TempDir, options: &Options) -> Self {
+    pub fn start_in(directory: TempDir, options: &Options) -> Self {
         let (http, grpc) = (ports::free(), ports::free());
-        let database = (!options.is_embedded).then(|| database_for(&data(folder.path())));
-        let process = launch(folder.path(), http, grpc, options, database.as_ref());
+        let database = (!options.is_embedded).then(|| database_for(&data(directory.path())));
+        let process = launch(directory.path(), http, grpc, options, database.as_ref());
         let mut up = Self {
             database,
-            folder,
+            folder: directory,
             http,
             grpc,
             process,
@@ -146,22 +146,22 @@ impl Up {
         up
     }
 
-    /// Starts a coordinator from a file of settings, which is told its ports; `data_dir` in it is
-    /// `data`.
+    /// Starts a coordinator from a config file. `settings` builds the file from the HTTP and gRPC
+    /// ports, and must set `data_dir` to `data`.
     #[must_use]
     pub fn start_from_file(settings: impl FnOnce(u16, u16) -> String) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-up-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-up-").expect("a folder can be made");
         let (http, grpc) = (ports::free(), ports::free());
-        let file = folder.path().join("coordinator.toml");
+        let file = directory.path().join("coordinator.toml");
         std::fs::write(&file, settings(http, grpc)).expect("the file can be written");
         let process = Plan::new(programs::vigilmon("vigilmon-coordinator"))
             .args([OsString::from("--config"), file.into_os_string()])
             .folder("/")
-            .start(&folder.path().join(format!("log-{http}")));
+            .start(&directory.path().join(format!("log-{http}")));
         let mut up = Self {
             process,
             database: None,
-            folder,
+            folder: directory,
             http,
             grpc,
         };
@@ -183,7 +183,7 @@ impl Up {
         self
     }
 
-    /// Starts it again on the same data and ports, after it has ended.
+    /// Restarts the process with the same data and ports, killing it first if necessary.
     pub fn start_again(&mut self, options: &Options) {
         self.process.kill();
         self.process = launch(
@@ -196,23 +196,22 @@ impl Up {
         self.wait_until_ready();
     }
 
-    /// Waits until `/health/ready` says so.
+    /// Waits until `/health/ready` returns 200.
     #[track_caller]
     pub fn wait_until_ready(&mut self) {
         let url = format!("http://127.0.0.1:{}/health/ready", self.http);
         let process = &mut self.process;
         wait::until_true("the coordinator is ready", START_WITHIN, || {
             process.must_run();
-            background::get(&url).is_some_and(|answer| answer.status == 200)
+            background::get(&url).is_some_and(|response| response.status == 200)
         });
     }
 
-    /// The process itself.
     pub fn process(&mut self) -> &mut Process {
         &mut self.process
     }
 
-    /// Ends it as an operator would; fails unless it exits 0 in time.
+    /// Sends SIGTERM. Panics unless the process exits with 0 in time.
     #[track_caller]
     pub fn stop(&mut self) {
         self.process.signal(Signal::TERM);
@@ -220,19 +219,19 @@ impl Up {
         assert!(status.success(), "it ends with {status}");
     }
 
-    /// The folder in which it runs.
+    /// The working directory.
     #[must_use]
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Its data folder.
+    /// The data directory.
     #[must_use]
     pub fn data(&self) -> PathBuf {
         data(self.folder.path())
     }
 
-    /// The URL of a path of its HTTP port.
+    /// The URL of a path on the HTTP port.
     #[must_use]
     pub fn url(&self, path: &str) -> String {
         format!("http://127.0.0.1:{}{path}", self.http)
@@ -244,7 +243,7 @@ impl Up {
         format!("127.0.0.1:{}", self.grpc)
     }
 
-    /// What its `context.toml` says.
+    /// The parsed `context.toml`.
     #[must_use]
     pub fn context(&self) -> toml::Table {
         let text = std::fs::read_to_string(self.data().join("context.toml"));
@@ -253,7 +252,7 @@ impl Up {
             .expect("it is TOML")
     }
 
-    /// The file of the authority that its gRPC port is trusted by.
+    /// The CA certificate file for the gRPC port.
     #[must_use]
     pub fn authority(&self) -> PathBuf {
         self.context()["ca_file"]
@@ -262,14 +261,14 @@ impl Up {
             .into()
     }
 
-    /// The command that speaks to it.
+    /// A CLI for this coordinator.
     #[must_use]
     pub fn cli(&self) -> Cli {
         Cli::new(&self.data().join("context.toml"), self.folder.path())
     }
 }
 
-/// A database with what a data folder holds, if anything.
+/// Creates a database, and copies the data directory's state into it if there is any.
 fn database_for(data: &Path) -> Database {
     let database = Database::create();
     if data.join("state").exists() {
@@ -279,46 +278,46 @@ fn database_for(data: &Path) -> Database {
             &database.url(),
             "--from",
         ]);
-        let done = copy
+        let output = copy
             .args([data])
             .command()
             .output()
             .expect("it can be started");
-        assert!(done.status.success(), "{done:?}");
+        assert!(output.status.success(), "{output:?}");
     }
     database
 }
 
-fn data(folder: &Path) -> PathBuf {
-    folder.join("data")
+fn data(directory: &Path) -> PathBuf {
+    directory.join("data")
 }
 
-/// Starts it with `data` in this folder, without waiting for anything: it is expected to end.
-/// Flags among the options that name a port win over the free ones given here.
+/// Starts a process that is expected to exit, with `data` in this directory, and does not wait.
+/// Port flags in `options` override the allocated ports.
 #[must_use]
-pub fn launch_in(folder: &Path, options: &Options) -> Process {
-    launch(folder, ports::free(), ports::free(), options, None)
+pub fn launch_in(directory: &Path, options: &Options) -> Process {
+    launch(directory, ports::free(), ports::free(), options, None)
 }
 
 fn launch(
-    folder: &Path,
+    directory: &Path,
     http: u16,
     grpc: u16,
     options: &Options,
     database: Option<&Database>,
 ) -> Process {
-    let log = folder.join(format!("log-{http}"));
+    let log = directory.join(format!("log-{http}"));
     let given = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
-    let is_alone = options.program.starts_with("vigilmon-coordinator");
-    let all_in_one: &[&str] = if is_alone { &[] } else { &["up"] };
+    let is_standalone = options.program.starts_with("vigilmon-coordinator");
+    let all_in_one: &[&str] = if is_standalone { &[] } else { &["up"] };
     let mut plan = Plan::new(programs::vigilmon(&options.program))
         .args(all_in_one)
         .args(&options.arguments)
-        .folder(folder)
+        .folder(directory)
         .within(&options.within);
     let http = format!("127.0.0.1:{http}");
     let grpc = format!("127.0.0.1:{grpc}");
-    let data = data(folder).into_os_string();
+    let data = data(directory).into_os_string();
     for (flag, value) in [
         ("--http", http.into()),
         ("--grpc", grpc.into()),

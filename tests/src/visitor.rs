@@ -25,11 +25,8 @@ pub struct Visitor {
 pub struct Page {
     /// The requested URL.
     pub url: Url,
-    /// The status code.
     pub status: u16,
-    /// The response headers.
     pub headers: HeaderMap,
-    /// The response body.
     pub body: String,
 }
 
@@ -138,8 +135,8 @@ impl Visitor {
     pub fn get(&self, path: &str) -> Page {
         let url = self.url(path);
         let cookies = self.cookie_header();
-        let answer = background::ask(Method::GET, url.as_str(), &[("cookie", &cookies)]);
-        self.receive(url, answer)
+        let response = background::ask(Method::GET, url.as_str(), &[("cookie", &cookies)]);
+        self.receive(url, response)
     }
 
     /// Submits a form from the same origin.
@@ -157,8 +154,8 @@ impl Visitor {
             headers.insert(name, value.parse().expect("a valid header value"));
         }
         let body = encoded.query().unwrap_or_default();
-        let answer = background::post(url.as_str(), &headers, body.as_bytes());
-        self.receive(url, answer)
+        let response = background::post(url.as_str(), &headers, body.as_bytes());
+        self.receive(url, response)
     }
 
     /// Follows redirects, and returns the final page.
@@ -208,9 +205,9 @@ impl Visitor {
     }
 
     #[track_caller]
-    fn receive(&self, url: Url, answer: Option<Answer>) -> Page {
-        let answer = answer.unwrap_or_else(|| panic!("no response from {url}"));
-        for line in answer.headers.get_all(header::SET_COOKIE) {
+    fn receive(&self, url: Url, response: Option<Answer>) -> Page {
+        let response = response.unwrap_or_else(|| panic!("no response from {url}"));
+        for line in response.headers.get_all(header::SET_COOKIE) {
             let line = line.to_str().expect("an ASCII cookie");
             let pair = line.split(';').next().and_then(|pair| pair.split_once('='));
             match pair.expect("a cookie has a name and a value") {
@@ -220,9 +217,9 @@ impl Visitor {
         }
         Page {
             url,
-            status: answer.status,
-            headers: answer.headers,
-            body: answer.body,
+            status: response.status,
+            headers: response.headers,
+            body: response.body,
         }
     }
 }

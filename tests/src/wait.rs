@@ -1,29 +1,28 @@
-//! Waiting for a condition, with a deadline; never for time to pass.
+//! Polls for a condition with a deadline, so that tests need no fixed sleeps.
 
 use std::time::{Duration, Instant};
 
-/// How often a condition is looked at.
 const PACE: Duration = Duration::from_millis(20);
-/// How often one is that takes a process to look at.
+/// For conditions that start a process.
 const SLOW_PACE: Duration = Duration::from_millis(200);
 
-/// Waits until the probe gives a value; fails, naming what was waited for, when it does not in time.
+/// Waits until the probe returns a value. Panics with `description` on timeout.
 #[track_caller]
-pub fn until<T>(what: &str, within: Duration, probe: impl FnMut() -> Option<T>) -> T {
-    at_pace(PACE, what, within, probe)
+pub fn until<T>(description: &str, timeout: Duration, probe: impl FnMut() -> Option<T>) -> T {
+    at_pace(PACE, description, timeout, probe)
 }
 
-/// Like [`until_true`], for a condition that takes a process to look at.
+/// Like [`until_true`], but polls less often, for a condition that starts a process.
 #[track_caller]
-pub fn until_a_command_says(what: &str, within: Duration, mut condition: impl FnMut() -> bool) {
-    at_pace(SLOW_PACE, what, within, || condition().then_some(()));
+pub fn until_a_command_says(description: &str, timeout: Duration, mut condition: impl FnMut() -> bool) {
+    at_pace(SLOW_PACE, description, timeout, || condition().then_some(()));
 }
 
 #[track_caller]
 fn at_pace<T>(
-    pace: Duration,
-    what: &str,
-    within: Duration,
+    interval: Duration,
+    description: &str,
+    timeout: Duration,
     mut probe: impl FnMut() -> Option<T>,
 ) -> T {
     let start = Instant::now();
@@ -31,13 +30,13 @@ fn at_pace<T>(
         if let Some(value) = probe() {
             return value;
         }
-        assert!(start.elapsed() < within, "not within {within:?}: {what}");
-        std::thread::sleep(pace);
+        assert!(start.elapsed() < timeout, "not within {timeout:?}: {description}");
+        std::thread::sleep(interval);
     }
 }
 
-/// Waits until the condition holds; fails, naming it, when it does not in time.
+/// Waits until the condition holds. Panics with `description` on timeout.
 #[track_caller]
-pub fn until_true(what: &str, within: Duration, mut condition: impl FnMut() -> bool) {
-    until(what, within, || condition().then_some(()));
+pub fn until_true(description: &str, timeout: Duration, mut condition: impl FnMut() -> bool) {
+    until(description, timeout, || condition().then_some(()));
 }

@@ -23,24 +23,24 @@ impl WebSocketServer {
     /// Starts it. The path `/oauth` validates tokens with a request to `token_check_url`.
     #[must_use]
     pub fn start(token_check_url: Option<&str>) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-ws-").expect("a directory can be created");
+        let directory = TempDir::with_prefix("vigilmon-ws-").expect("a directory can be created");
         let authority = Authority::new();
-        let written = fs::write(folder.path().join("ca.pem"), authority.pem());
+        let written = fs::write(directory.path().join("ca.pem"), authority.pem());
         written.expect("the directory is writable");
         let (port, tls_port) = (ports::free(), ports::free());
         let mut server = Plan::new(programs::python("python"))
             .args([programs::tests().join("apps/websocket/server.py")])
             .args([port.to_string(), tls_port.to_string()])
-            .args(authority.issue(folder.path(), |_| {}))
+            .args(authority.issue(directory.path(), |_| {}))
             .args(token_check_url)
-            .start(&folder.path().join("log"));
+            .start(&directory.path().join("log"));
         wait::until_true("the WebSocket server listens", START_WITHIN, || {
             server.must_run();
             server.log().contains("listening")
         });
         Self {
             server,
-            folder,
+            folder: directory,
             port,
             tls_port,
         }

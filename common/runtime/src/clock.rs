@@ -1,4 +1,4 @@
-//! The one place that reads clocks.
+//! Access to the system clocks. No other module reads them directly.
 #![expect(
     clippy::disallowed_methods,
     reason = "this module is what the others ask instead"
@@ -9,12 +9,12 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use vigilmon_common::time::Time;
 
-/// Tells the time. Wall time may jump; monotonic time never does.
+/// A source of time. Wall time may jump; monotonic time never does.
 pub trait Clock: Send + Sync + 'static {
-    /// The wall clock: for what is stored, shown and compared between machines.
+    /// Wall time, for timestamps that are stored, displayed or compared between machines.
     fn now(&self) -> Time;
 
-    /// Time since some fixed point of this process: for timers and durations.
+    /// Time since a fixed point in this process, for timers and durations.
     fn monotonic(&self) -> Duration;
 }
 
@@ -50,10 +50,11 @@ impl Clock for SystemClock {
     }
 }
 
-/// A wall clock that differs from the monotonic one by more since the last look has been set.
+/// A larger drift between the wall and monotonic clocks since the last reading counts as a clock
+/// step.
 const STEP: Duration = Duration::from_secs(1);
 
-/// Notices when the wall clock is set, by the monotonic one beside it.
+/// Detects wall clock steps by comparison with the monotonic clock.
 pub struct ClockSteps {
     clock: SharedClock,
     wall: Time,
@@ -61,7 +62,6 @@ pub struct ClockSteps {
 }
 
 impl ClockSteps {
-    /// Steps from now on are noticed.
     #[must_use]
     pub fn new(clock: SharedClock) -> Self {
         let (wall, monotonic) = (clock.now(), clock.monotonic());
@@ -72,8 +72,8 @@ impl ClockSteps {
         }
     }
 
-    /// The time, and by how many milliseconds the clock was set forward since the last look
-    /// (back, where negative).
+    /// Returns the wall time and any clock step since the last call, in milliseconds (negative if
+    /// backward).
     pub fn now(&mut self) -> (Time, Option<i64>) {
         let (wall, monotonic) = (self.clock.now(), self.clock.monotonic());
         let expected = self.wall + monotonic.saturating_sub(self.monotonic);
@@ -84,25 +84,23 @@ impl ClockSteps {
     }
 }
 
-/// How long something takes, by the monotonic clock of the operating system.
+/// Measures elapsed time with the system's monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    /// Starts now.
     #[must_use]
     pub fn start() -> Self {
         Self(Instant::now())
     }
 
-    /// Since the start.
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         self.0.elapsed()
     }
 }
 
-/// The time by which the runtime's timers go, for what waits beside them.
+/// The current time on the clock that Tokio's timers use.
 #[must_use]
 pub fn by_timers() -> tokio::time::Instant {
     tokio::time::Instant::now()

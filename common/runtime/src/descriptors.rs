@@ -1,7 +1,7 @@
-//! How many files and sockets the process may have open: as many as the system lets it.
+//! Raises the file descriptor limit and divides it among listeners and checks.
 //!
-//! The soft limit that processes start with, commonly 1024, is for programs that still use
-//! `select`; ours may take what the hard limit allows.
+//! The default soft limit, commonly 1024, protects programs that use `select`. Vigilmon can safely
+//! go up to the hard limit.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// More than this many is never asked for.
+/// The highest limit to request.
 const DESCRIPTORS_MAX: u64 = 65_536;
 
 /// Descriptors set aside before any listener gets a share.
@@ -46,17 +46,17 @@ impl ConnectionBudget {
     }
 }
 
-/// Raises the soft limit towards the hard one, and says how many there may be now.
+/// Raises the soft limit towards the hard limit, and returns the limit in effect.
 #[must_use]
 pub fn raise() -> u64 {
     let limit = getrlimit(Resource::Nofile);
-    let now = limit.current.unwrap_or(DESCRIPTORS_MAX);
+    let current = limit.current.unwrap_or(DESCRIPTORS_MAX);
     let wanted = limit
         .maximum
         .unwrap_or(DESCRIPTORS_MAX)
         .min(DESCRIPTORS_MAX);
-    if wanted <= now {
-        return now;
+    if wanted <= current {
+        return current;
     }
     let raised = Rlimit {
         current: Some(wanted),
@@ -64,7 +64,7 @@ pub fn raise() -> u64 {
     };
     match setrlimit(Resource::Nofile, raised) {
         Ok(()) => wanted,
-        Err(_) => now,
+        Err(_) => current,
     }
 }
 

@@ -1,19 +1,19 @@
-//! Named points at which a test may end the process, as a power cut would.
+//! Fault injection: named points at which a test can terminate the process, as a power failure
+//! would.
 //!
-//! What happens at a point comes from the program that calls [`install`]. Vigilmon's programs never
-//! do, so there a point costs one read of memory; those in `tests/fault-points` are the same
-//! programs with it.
+//! Only the binaries in `tests/fault-points` call [`install`]. In the released binaries, a point
+//! costs one memory read.
 
 use std::sync::OnceLock;
 
 static REACHED: OnceLock<fn(&str)> = OnceLock::new();
 
-/// Tells [`point`] what to call with its name. The first call counts.
-pub fn install(reached: fn(&str)) {
-    let _ = REACHED.set(reached);
+/// Sets the hook that [`point`] calls with its name. Only the first call has an effect.
+pub fn install(hook: fn(&str)) {
+    let _ = REACHED.set(hook);
 }
 
-/// This point of the program was reached.
+/// Calls the installed hook, if any.
 #[inline]
 pub fn point(name: &str) {
     if let Some(reached) = REACHED.get() {

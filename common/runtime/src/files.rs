@@ -11,31 +11,31 @@ use vigilmon_common::text;
 
 use crate::random;
 
-/// Longest file that holds one value, such as a token.
+/// The size limit of a file that holds a single value, such as a token.
 pub const VALUE_MAX: u64 = 64 * 1024;
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// The text of a file.
+/// Reads a text file.
 ///
 /// # Errors
-/// It cannot be read, is longer than `most` bytes, or is no text.
-pub fn text(path: &Path, most: u64) -> Result<String> {
+/// The file is unreadable, larger than `max_bytes`, or not text.
+pub fn text(path: &Path, max_bytes: u64) -> Result<String> {
     let mut bytes = Vec::new();
-    // A pipe has no length to ask for.
-    File::open(path)?.take(most + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > most {
+    // Limit the read itself, because a pipe has no known length.
+    File::open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > max_bytes {
         return Err(Error::other(format!(
-            "the file is larger than {most} bytes"
+            "the file is larger than {max_bytes} bytes"
         )));
     }
     let text = text::decode(&bytes).map_err(|error| Error::other(format!("the file {error}")))?;
     Ok(text.into_owned())
 }
 
-/// The one value that a file holds: a token, a URL or a password, without what stands around it.
+/// Reads and trims a single value, such as a token, URL or password.
 ///
 /// # Errors
-/// As [`text()`]; and the file is empty, or has several lines.
+/// The same as [`text()`], or the file is empty or has several lines.
 pub fn value(path: &Path) -> Result<String> {
     let text = text(path, VALUE_MAX)?;
     let value = text::value(&text).map_err(|error| Error::other(format!("the file {error}")))?;

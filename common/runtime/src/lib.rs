@@ -1,5 +1,6 @@
-//! The process kit of Vigilmon's daemons: what `common` must not know — clock, randomness,
-//! settings, signals, tasks, logs, TLS files — in one small place each, so that tests can bring their own.
+//! Process infrastructure for Vigilmon's daemons: clock, randomness, settings, signals, tasks,
+//! logging and TLS files. These are kept out of `common`, each in a small module, so that tests can
+//! replace them.
 
 #[doc(hidden)]
 pub mod capacity;

@@ -1,13 +1,13 @@
-//! The one place that makes random bytes, from the operating system's generator.
+//! Randomness from the operating system's generator. No other module reads it directly.
 
 use rand::TryRng;
 use rand::rngs::SysRng;
 use vigilmon_common::time::Time;
 
-/// Fills an array with random bytes fit for keys and tokens.
+/// Cryptographically secure random bytes.
 ///
 /// # Panics
-/// The operating system has no randomness: nothing safe can be done then.
+/// The operating system's generator fails. There is no safe fallback.
 #[must_use]
 pub fn bytes<const N: usize>() -> [u8; N] {
     let mut out = [0; N];
@@ -17,7 +17,7 @@ pub fn bytes<const N: usize>() -> [u8; N] {
     out
 }
 
-/// A random number, all values alike.
+/// A uniformly distributed random number.
 #[must_use]
 pub fn number() -> u64 {
     u64::from_be_bytes(bytes())
@@ -26,13 +26,13 @@ pub fn number() -> u64 {
 /// A fraction in `0.0..1.0`, for jitter.
 #[must_use]
 pub fn fraction() -> f64 {
-    // 53 bits are what a double holds exactly.
+    // An `f64` represents 53 bits exactly.
     #[expect(clippy::cast_precision_loss, reason = "53 bits fit a double exactly")]
     let top = (number() >> 11) as f64;
     top / 9_007_199_254_740_992.0
 }
 
-/// A secret text: `prefix` and 256 random bits in base 62-safe hexadecimal.
+/// A secret token: `prefix` followed by 256 random bits in hexadecimal.
 #[must_use]
 pub fn token(prefix: &str) -> String {
     let mut out = prefix.to_owned();
@@ -43,22 +43,22 @@ pub fn token(prefix: &str) -> String {
     out
 }
 
-/// A secret text without a prefix for places where people read and copy it, such as URLs: `N`
-/// letters and digits, each nearly 6 random bits.
+/// A secret of `N` letters and digits, with nearly 6 bits of entropy each, for values that users
+/// copy, such as URLs.
 #[must_use]
 pub fn alphanumeric<const N: usize>() -> String {
     const SIGNS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     let mut out = String::with_capacity(N);
     while out.len() < N {
-        // 248 is four times 62: what lies above would favour some signs.
-        let fair = bytes::<32>().into_iter().filter(|byte| *byte < 248);
-        let signs = fair.map(|byte| char::from(SIGNS[usize::from(byte % 62)]));
-        out.extend(signs.take(N - out.len()));
+        // Reject bytes from 248 (4 × 62) up to avoid modulo bias.
+        let unbiased = bytes::<32>().into_iter().filter(|byte| *byte < 248);
+        let chars = unbiased.map(|byte| char::from(SIGNS[usize::from(byte % 62)]));
+        out.extend(chars.take(N - out.len()));
     }
     out
 }
 
-/// What a new object's id is made of.
+/// The timestamp and random bytes for a new ID.
 #[must_use]
 pub fn for_id(now: Time) -> (Time, [u8; 10]) {
     (now, bytes())

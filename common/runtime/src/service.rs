@@ -1,8 +1,8 @@
-//! The service manager that started this process, if one did: it is told by `sd_notify` when we
-//! are ready, reload and stop, and at half its watchdog's interval that we are alive.
+//! Sends `sd_notify` messages to the service manager: ready, reloading, stopping, and a keepalive
+//! at half the watchdog interval.
 //!
-//! Alive is what answers: the part that does the work is asked before each sign of life, so that a
-//! process that only hangs is started again. Without a service manager all of this does nothing.
+//! A health check precedes each keepalive, so that a hung process is restarted. Without a service
+//! manager, these functions do nothing.
 
 use std::ffi::OsStr;
 use std::future::Future;
@@ -14,12 +14,12 @@ use sd_notify::NotifyState;
 
 use crate::supervisor::{Policy, Supervisor};
 
-/// The work can be done.
+/// Reports that the service is ready.
 pub fn ready() {
     tell(&[NotifyState::Ready]);
 }
 
-/// Settings are being read again; [`ready`] says that it is over.
+/// Reports that settings are being reloaded. Call [`ready`] afterwards.
 pub fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => tell(&[NotifyState::Reloading, now]),
@@ -27,35 +27,35 @@ pub fn reloading() {
     }
 }
 
-/// An orderly end has begun.
+/// Reports that a graceful shutdown has begun.
 pub fn stopping() {
     tell(&[NotifyState::Stopping]);
 }
 
-/// Gives signs of life while `alive` says so, if the service manager wants any.
+/// Sends keepalives while `alive` returns true, if the watchdog is enabled.
 pub fn keep_alive<A, F>(tasks: &Supervisor, alive: A)
 where
     A: Fn() -> F + Send + 'static,
     F: Future<Output = bool> + Send + 'static,
 {
-    if let Some(within) = sd_notify::watchdog_enabled() {
-        let sign = || tell(&[NotifyState::Watchdog]);
-        let signs = give_signs(within / 2, alive, sign);
-        tasks.spawn("watchdog", Policy::BestEffort, signs);
+    if let Some(timeout) = sd_notify::watchdog_enabled() {
+        let send_keepalive = || tell(&[NotifyState::Watchdog]);
+        let watchdog = give_signs(timeout / 2, alive, send_keepalive);
+        tasks.spawn("watchdog", Policy::BestEffort, watchdog);
     }
 }
 
-async fn give_signs<A, F>(every: Duration, alive: A, sign: impl Fn()) -> anyhow::Result<()>
+async fn give_signs<A, F>(interval: Duration, alive: A, sign: impl Fn()) -> anyhow::Result<()>
 where
     A: Fn() -> F,
     F: Future<Output = bool>,
 {
-    let mut ticks = tokio::time::interval(every);
+    let mut ticks = tokio::time::interval(interval);
     loop {
         ticks.tick().await;
-        match tokio::time::timeout(every, alive()).await {
+        match tokio::time::timeout(interval, alive()).await {
             Ok(true) => sign(),
-            // The service manager ends us unless this gets better.
+            // The service manager kills the process unless it recovers.
             Ok(false) | Err(_) => {
                 tracing::error!("internal health check failed; skipping the watchdog notification")
             }
@@ -97,7 +97,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn signs_of_life_end_when_the_work_does_not_answer_and_come_back_with_it() {
-        let (stuck, signs) = (
+        let (stuck, watchdog) = (
             Arc::new(AtomicBool::new(false)),
             Arc::new(AtomicUsize::new(0)),
         );
@@ -111,27 +111,27 @@ mod tests {
                 true
             }
         };
-        let given = Arc::clone(&signs);
-        let sign = move || {
+        let given = Arc::clone(&watchdog);
+        let send_keepalive = move || {
             given.fetch_add(1, Ordering::Relaxed);
         };
         let tasks = Supervisor::new(tokio_util::sync::CancellationToken::new());
-        let every = Duration::from_secs(5);
+        let interval = Duration::from_secs(5);
         tasks.spawn(
             "watchdog",
             Policy::BestEffort,
-            give_signs(every, alive, sign),
+            give_signs(interval, alive, send_keepalive),
         );
         let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
 
         pass(21).await;
-        assert_eq!(signs.load(Ordering::Relaxed), 5);
+        assert_eq!(watchdog.load(Ordering::Relaxed), 5);
         stuck.store(true, Ordering::Relaxed);
         pass(60).await;
-        assert_eq!(signs.load(Ordering::Relaxed), 5, "none while it is stuck");
+        assert_eq!(watchdog.load(Ordering::Relaxed), 5, "none while it is stuck");
         stuck.store(false, Ordering::Relaxed);
         pass(20).await;
-        assert!(signs.load(Ordering::Relaxed) > 6);
+        assert!(watchdog.load(Ordering::Relaxed) > 6);
     }
 
     #[cfg(target_os = "linux")]

@@ -1,13 +1,10 @@
-//! Settings of a daemon's file, in TOML: read key by key, each value with the line that it came
-//! from, and everything that is wrong noted at once.
+//! Reads a daemon's TOML config file key by key, and collects all errors with their line numbers.
 //!
-//! Flags and environment go over the file: what is read `under` a flag is the flag's where it was
-//! given, and remembers its name, so that a complaint names the place that must be mended. What nobody asked for when the
-//! file is [finished](Settings::finish) is unknown and refused: a key with a typing error must not
-//! be a default in silence.
+//! Flags and environment variables override the file. Each value records its source, so that an
+//! error points to the right place. Keys that are still unread when the file is
+//! [finished](Settings::finish) are rejected, so that a typo cannot silently select a default.
 //!
-//! # What this module does not do
-//! It knows no key: which exist, and what their values may be, is the daemons'.
+//! The daemons define the keys and their valid values.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,38 +17,37 @@ use vigilmon_common::{redact, scalar, text};
 
 use crate::files;
 
-/// Largest file that is read; a real one is a few kilobytes.
+/// The size limit of a config file, which is typically a few kilobytes.
 const FILE_MAX: u64 = 1024 * 1024;
 
-/// A value, and where the user wrote it: a flag, or a line of the file.
+/// A setting's value and its source: a flag or a line of the config file.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Given<T> {
-    /// The value.
     pub value: T,
-    /// Where it was written, such as `--http` or `/etc/x.toml:12: http.listen`.
+    /// The source, such as `--http` or `/etc/x.toml:12: http.listen`.
     pub place: String,
 }
 
 impl<T> Given<T> {
-    /// A value of a flag, or of the variable beside it.
+    /// A value from a flag or its environment variable.
     pub fn flag(flag: &str, value: T) -> Self {
         let place = flag.to_owned();
         Self { value, place }
     }
 }
 
-/// The flag's values where there are any, else the file's.
-pub fn all_over(flag: &str, given: &[String], file: Vec<Given<String>>) -> Vec<Given<String>> {
-    match given {
+/// The flag's values if there are any, otherwise the file's.
+pub fn all_over(flag: &str, flag_values: &[String], file: Vec<Given<String>>) -> Vec<Given<String>> {
+    match flag_values {
         [] => file,
-        given => given
+        flag_values => flag_values
             .iter()
             .map(|text| Given::flag(flag, text.clone()))
             .collect(),
     }
 }
 
-/// What a daemon prints before it ends, since its settings are wrong.
+/// The error message that a daemon prints before it exits because of invalid settings.
 #[must_use]
 pub fn complaint(program: &str, problems: &Problems) -> String {
     complaint_with_outcome(program, problems, "not starting")
@@ -71,15 +67,15 @@ pub fn complaint_with_outcome(program: &str, problems: &Problems, outcome: &str)
     text + &format!("found {count}; {outcome}\n")
 }
 
-/// What a file says, taken apart; without a file it says nothing.
+/// A parsed config file. Empty if there is no file.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     path: PathBuf,
-    /// What nobody has asked for yet, by key: `http.listen`, `regions[0].name`.
+    /// The unread values by key, such as `http.listen` or `regions[0].name`.
     values: BTreeMap<String, Entry>,
-    /// The heads of sections, by key.
+    /// The line number of each section header, by key.
     sections: BTreeMap<String, usize>,
-    /// What was asked for.
+    /// The keys that the daemon has looked up.
     known: BTreeSet<String>,
     problems: Problems,
 }
@@ -96,12 +92,12 @@ enum Value {
     Number(i64),
     Truth(bool),
     List(Vec<Entry>),
-    /// What no setting is: a date, a number with a fraction, a list with a table in it.
+    /// A type that no setting accepts: a date, a float, or a table inside a list.
     Other(&'static str),
 }
 
 impl Settings {
-    /// Reads a file; that it cannot be read is the only problem then.
+    /// Reads and parses a file. A read error is recorded as the only problem.
     #[must_use]
     pub fn read(path: &Path) -> Self {
         match files::text(path, FILE_MAX) {
@@ -118,7 +114,7 @@ impl Settings {
         }
     }
 
-    /// Takes a text apart; `path` names it in complaints, and is what relative paths begin at.
+    /// Parses TOML. `path` appears in errors and is the base of relative paths.
     #[must_use]
     pub fn parse(path: &Path, text: &str) -> Self {
         let mut settings = Self {
@@ -131,11 +127,11 @@ impl Settings {
             let line = lines.of(error.span().unwrap_or_default());
             let field = format!("{}:{line}", path.display());
             let found = text.lines().nth(line - 1).and_then(text::Lookalike::first);
-            let remedy = found.map(|(at, one)| {
+            let remedy = found.map(|(at, lookalike)| {
                 format!(
-                    "character {} of the line is {one}: {}",
+                    "character {} of the line is {lookalike}: {}",
                     at + 1,
-                    one.remedy()
+                    lookalike.remedy()
                 )
             });
             settings
@@ -146,7 +142,7 @@ impl Settings {
         settings
     }
 
-    /// A text.
+    /// Reads a string.
     pub fn text(&mut self, key: &str) -> Option<Given<String>> {
         self.take(key, "a quoted string", |value| match value {
             Value::Text(text) => Some(text),
@@ -154,62 +150,62 @@ impl Settings {
         })
     }
 
-    /// A path; a relative one begins at the file's folder.
+    /// Reads a path, relative to the config file's directory.
     pub fn path(&mut self, key: &str) -> Option<Given<PathBuf>> {
         let text = self.text(key)?;
-        let folder = self.path.parent().unwrap_or(Path::new(""));
+        let directory = self.path.parent().unwrap_or(Path::new(""));
         Some(Given {
-            value: folder.join(text.value),
+            value: directory.join(text.value),
             place: text.place,
         })
     }
 
-    /// A text, unless the flag over it was given.
+    /// Reads a string that `flag` overrides.
     pub fn text_under(
         &mut self,
         flag: &str,
-        given: &Option<String>,
+        flag_value: &Option<String>,
         key: &str,
     ) -> Option<Given<String>> {
-        let below = self.text(key);
-        over(flag, given, below)
+        let file_value = self.text(key);
+        over(flag, flag_value, file_value)
     }
 
-    /// A path, unless the flag over it was given.
+    /// Reads a path that `flag` overrides.
     pub fn path_under(
         &mut self,
         flag: &str,
-        given: &Option<PathBuf>,
+        flag_value: &Option<PathBuf>,
         key: &str,
     ) -> Option<Given<PathBuf>> {
-        let below = self.path(key);
-        over(flag, given, below)
+        let file_value = self.path(key);
+        over(flag, flag_value, file_value)
     }
 
-    /// A whole number, as text: flags bring it so.
+    /// Reads an integer and returns it as a string, like a flag's value.
     pub fn number(&mut self, key: &str) -> Option<Given<String>> {
         self.take(key, "an integer", |value| match value {
             Value::Number(number) => Some(number.to_string()),
-            // Templates put quotes around numbers and truths.
+            // Templates quote numbers and booleans.
             Value::Text(text) => scalar::count(&text).map(|number| number.to_string()),
             _ => None,
         })
     }
 
-    /// `true` or `false`.
+    /// Reads a boolean.
     pub fn truth(&mut self, key: &str) -> Option<Given<bool>> {
         self.take(key, "true or false", |value| match value {
-            Value::Truth(truth) => Some(truth),
+            Value::Truth(boolean) => Some(boolean),
             Value::Text(text) => scalar::truth(&text).ok(),
             _ => None,
         })
     }
 
-    /// A list of texts, each with its own line; a single text is a list of one.
+    /// Reads a list of strings, each with its own line number. A single string is accepted too.
     pub fn texts(&mut self, key: &str) -> Vec<Given<String>> {
-        let wanted = "a list of strings, such as [\"a\", \"b\"]";
+        let expected = "a list of strings, such as [\"a\", \"b\"]";
         let line = self.values.get(key).map_or(1, |entry| entry.line);
-        let list = self.take(key, wanted, |value| match value {
+        let list = self.take(key, expected, |value| match value {
             Value::List(list) => {
                 let texts = list.into_iter().map(|entry| match entry.value {
                     Value::Text(text) => Some((entry.line, text)),
@@ -221,11 +217,11 @@ impl Settings {
             _ => None,
         });
         let texts = list.map(|list| list.value).unwrap_or_default();
-        let given = texts.into_iter().map(|(line, value)| Given {
+        let values = texts.into_iter().map(|(line, value)| Given {
             value,
             place: self.place(line, key),
         });
-        given.collect()
+        values.collect()
     }
 
     /// The keys of a list of sections, `[[key]]`, in the file's order: `key[0]`, `key[1]` ….
@@ -236,22 +232,23 @@ impl Settings {
             .collect()
     }
 
-    /// Where a section's head stands.
+    /// The location of a section's header.
     #[must_use]
     pub fn head(&self, key: &str) -> String {
         self.place(self.sections.get(key).copied().unwrap_or(1), key)
     }
 
-    /// Everything that is wrong with the file itself, once all that is known was asked for.
+    /// Returns all problems in the file, including unknown keys. Call it after reading every
+    /// setting.
     #[must_use]
     pub fn finish(mut self) -> Problems {
         let mut unknown: BTreeMap<usize, (String, String)> = BTreeMap::new();
         let is_section = |key: &str| {
-            let below = format!("{key}.");
-            let many = format!("{key}[]");
+            let prefix = format!("{key}.");
+            let array_key = format!("{key}[]");
             self.known
                 .iter()
-                .any(|known| known.starts_with(&below) || *known == many)
+                .any(|known| known.starts_with(&prefix) || *known == array_key)
         };
         for (key, line) in &self.sections {
             if !is_section(key) && !self.known.contains(&without_index(key)) {
@@ -260,9 +257,9 @@ impl Settings {
                 unknown.insert(*line, (key.clone(), remedy));
             }
         }
-        let foreign: Vec<String> = unknown.values().map(|(key, _)| format!("{key}.")).collect();
+        let unknown_sections: Vec<String> = unknown.values().map(|(key, _)| format!("{key}.")).collect();
         for (key, entry) in &self.values {
-            if foreign
+            if unknown_sections
                 .iter()
                 .any(|section| key.starts_with(section.as_str()))
             {
@@ -282,41 +279,41 @@ impl Settings {
         self.problems
     }
 
-    /// The keys that stand beside an unknown one.
+    /// A hint that lists the valid keys in the section of `key`.
     fn like(&self, key: &str) -> String {
         let section = key.rsplit_once('.').map_or("", |(section, _)| section);
-        let beside = self.known.iter().filter_map(|known| {
+        let siblings = self.known.iter().filter_map(|known| {
             let name = match section {
                 "" => Some(known.as_str()),
                 section => known.strip_prefix(section)?.strip_prefix('.'),
             };
             name.filter(|name| !name.contains(['.', '[']))
         });
-        let names: Vec<&str> = beside.collect();
+        let names: Vec<&str> = siblings.collect();
         format!("valid keys: {}", names.join(", "))
     }
 
     fn take<T>(
         &mut self,
         key: &str,
-        wanted: &str,
+        expected: &str,
         read: impl FnOnce(Value) -> Option<T>,
     ) -> Option<Given<T>> {
         self.known.insert(key.to_owned());
         if let Some(line) = self.sections.get(key) {
             let field = self.place(*line, key);
             self.problems
-                .add(field, "unexpected section", format!("use {wanted}"));
+                .add(field, "unexpected section", format!("use {expected}"));
             return None;
         }
         let Entry { line, value } = self.values.remove(key)?;
         let place = self.place(line, key);
-        let sort = value.sort();
+        let type_name = value.sort();
         let value = read(value);
         if value.is_none() {
-            let message = format!("found {sort}");
+            let message = format!("found {type_name}");
             self.problems
-                .add(place.as_str(), message, format!("use {wanted}"));
+                .add(place.as_str(), message, format!("use {expected}"));
         }
         value.map(|value| Given { value, place })
     }
@@ -325,13 +322,13 @@ impl Settings {
         format!("{}:{line}: {key}", self.path.display())
     }
 
-    fn take_apart(&mut self, below: &str, table: &DeTable<'_>, lines: &Lines<'_>) {
+    fn take_apart(&mut self, prefix: &str, table: &DeTable<'_>, lines: &Lines<'_>) {
         for (name, value) in table {
-            let key = match below {
+            let key = match prefix {
                 "" => name.get_ref().to_string(),
-                below => format!("{below}.{}", name.get_ref()),
+                prefix => format!("{prefix}.{}", name.get_ref()),
             };
-            // A section stands where its name does, a value in a list where it does itself.
+            // An entry has the line of its key. List elements have their own lines.
             let line = lines.of(name.span());
             match value.get_ref() {
                 DeValue::Table(table) => {
@@ -362,7 +359,7 @@ impl Value {
     fn of(value: &DeValue<'_>, lines: &Lines<'_>) -> Self {
         match value {
             DeValue::String(text) => Self::Text(text.to_string()),
-            DeValue::Boolean(truth) => Self::Truth(*truth),
+            DeValue::Boolean(boolean) => Self::Truth(*boolean),
             DeValue::Integer(number) => {
                 let parsed = i64::from_str_radix(number.as_str(), number.radix());
                 parsed.map_or(Self::Other("an integer that is out of range"), Self::Number)
@@ -387,15 +384,15 @@ impl Value {
             Self::Number(_) => "an integer",
             Self::Truth(_) => "a boolean",
             Self::List(_) => "a list",
-            Self::Other(sort) => sort,
+            Self::Other(type_name) => type_name,
         }
     }
 }
 
-fn over<T: Clone>(flag: &str, given: &Option<T>, below: Option<Given<T>>) -> Option<Given<T>> {
-    match given {
+fn over<T: Clone>(flag: &str, flag_value: &Option<T>, file_value: Option<Given<T>>) -> Option<Given<T>> {
+    match flag_value {
         Some(value) => Some(Given::flag(flag, value.clone())),
-        None => below,
+        None => file_value,
     }
 }
 
@@ -406,7 +403,7 @@ fn without_index(key: &str) -> String {
     }
 }
 
-/// Finds lines, counted from 1.
+/// Converts byte offsets to 1-based line numbers.
 struct Lines<'a>(&'a str);
 
 impl Lines<'_> {

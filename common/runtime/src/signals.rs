@@ -1,5 +1,5 @@
-//! Signals that a daemon heeds: the first that ends it asks for an orderly end, the second ends it
-//! at once; SIGHUP has it read its settings again.
+//! Signal handling. The first SIGINT or SIGTERM starts a graceful shutdown, and the second exits
+//! immediately. SIGHUP reloads the settings.
 
 use std::io;
 
@@ -16,10 +16,10 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Starts to listen; from here on the default action is off.
+    /// Installs the handlers, which replace the default action.
     ///
     /// # Errors
-    /// The operating system refuses the handler.
+    /// A handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -27,7 +27,7 @@ impl Signals {
         })
     }
 
-    /// Waits for one of them and says which.
+    /// Waits for either signal and returns its name.
     pub async fn next(&mut self) -> &'static str {
         tokio::select! {
             _ = self.interrupt.recv() => "SIGINT",
@@ -57,15 +57,15 @@ impl Signals {
 pub struct Hangups(Signal);
 
 impl Hangups {
-    /// Starts to listen; from here on the default action, to end the process, is off.
+    /// Installs the handler, so that SIGHUP no longer terminates the process.
     ///
     /// # Errors
-    /// The operating system refuses the handler.
+    /// The handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
         signal(SignalKind::hangup()).map(Self)
     }
 
-    /// Waits for the next one. Cancel-safe.
+    /// Waits for the next SIGHUP. Cancel-safe.
     pub async fn next(&mut self) {
         if self.0.recv().await.is_none() {
             std::future::pending::<()>().await;

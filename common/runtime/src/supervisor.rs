@@ -1,4 +1,4 @@
-//! Tasks with a name and a policy: one place answers "what if this task dies?".
+//! Spawns named tasks, applies their failure policies and shuts them down.
 #![expect(
     clippy::disallowed_methods,
     reason = "this module is what the others ask instead"
@@ -10,16 +10,16 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// What the end of a task means for the process.
+/// How a task's failure affects the process.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Policy {
-    /// The process cannot go on without it: its failure or panic stops everything.
+    /// An error or panic stops all tasks.
     Critical,
-    /// Its failure is logged; the rest goes on.
+    /// An error or panic is only logged.
     BestEffort,
 }
 
-/// Spawns tasks, stops them together and waits for their end.
+/// Spawns tasks, stops them together and waits for them to finish.
 #[derive(Clone, Debug)]
 pub struct Supervisor {
     tasks: TaskTracker,
@@ -38,13 +38,13 @@ impl Supervisor {
         }
     }
 
-    /// What tasks watch to know that they should end.
+    /// Cancelled when the tasks should stop.
     #[must_use]
     pub fn stop_token(&self) -> CancellationToken {
         self.stop.clone()
     }
 
-    /// A supervisor of its own below this one: stopped with it, or alone and earlier.
+    /// A supervisor that stops with this one, and can also be stopped earlier on its own.
     #[must_use]
     pub fn child(&self) -> Self {
         Self {
@@ -54,8 +54,8 @@ impl Supervisor {
         }
     }
 
-    /// A supervisor beside this one with a stop of its own, so that parts can be stopped in order;
-    /// the failure of a critical task in either is known to both.
+    /// A supervisor that stops independently, so that components can shut down in order. Both share
+    /// the failure token.
     #[must_use]
     pub fn sibling(&self) -> Self {
         Self {
@@ -71,12 +71,12 @@ impl Supervisor {
         self.failed.clone()
     }
 
-    /// Runs `task` under a name. A panic in it counts as failure.
+    /// Spawns a named task. A panic counts as a failure.
     pub fn spawn<F>(&self, name: &'static str, policy: Policy, task: F)
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
-        let watched = self.clone();
+        let supervisor = self.clone();
         self.tasks.spawn(async move {
             let error = match tokio::spawn(task).await {
                 Ok(Ok(())) => return,
@@ -87,8 +87,8 @@ impl Supervisor {
             match policy {
                 Policy::Critical => {
                     tracing::error!(task = name, error, "critical task failed");
-                    watched.failed.cancel();
-                    watched.stop.cancel();
+                    supervisor.failed.cancel();
+                    supervisor.stop.cancel();
                 }
                 Policy::BestEffort => tracing::warn!(task = name, error, "task failed"),
             }
@@ -101,11 +101,11 @@ impl Supervisor {
         self.failed.is_cancelled()
     }
 
-    /// Asks all tasks to end and waits for them, at most `patience`. Returns whether all ended.
-    pub async fn shut_down(&self, patience: Duration) -> bool {
+    /// Signals all tasks to stop, and returns whether they finished within `max_wait`.
+    pub async fn shut_down(&self, max_wait: Duration) -> bool {
         self.stop.cancel();
         self.tasks.close();
-        tokio::time::timeout(patience, self.tasks.wait())
+        tokio::time::timeout(max_wait, self.tasks.wait())
             .await
             .is_ok()
     }

@@ -1,4 +1,4 @@
-//! Logs: structured, to stderr, as text or JSON.
+//! Sets up structured logging to stderr, as text or JSON.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -9,32 +9,30 @@ use vigilmon_common::redact::mask_tokens;
 /// malformed request, and tungstenite quotes messages. A filter that names them overrides this.
 const QUIET: &str = "fjall=warn,lsm_tree=warn,sled=warn,h2=info,tungstenite=info";
 
-/// How log lines look.
+/// The log output format.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// The logging that was asked for cannot be had.
+/// An invalid logging setting.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidLogging {
-    /// The filter is none.
+    /// The filter cannot be parsed.
     #[error(
         "invalid log filter `{filter}`: {error}; use a level or comma-separated target=level pairs"
     )]
     Filter {
-        /// What was given.
         filter: String,
-        /// What is wrong with it.
         error: String,
     },
 }
 
-/// The logging of the process; its filter can be changed while it runs.
+/// A handle for changing the log filter at run time.
 pub struct Logs {
     change: Option<Change>,
 }
@@ -42,33 +40,33 @@ pub struct Logs {
 type Change = Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>;
 
 impl Logs {
-    /// Lets through what this filter does, from now on.
+    /// Replaces the filter.
     ///
     /// # Errors
-    /// The filter cannot be read; the former one stays.
+    /// The filter is invalid. The previous one remains in effect.
     pub fn change(&self, filter: &str) -> Result<(), InvalidLogging> {
         let parsed = parse(filter)?;
         match &self.change {
-            // Without a subscriber of ours there is nothing that filters.
+            // Another subscriber is installed, so there is no filter to replace.
             None => Ok(()),
             Some(change) => change(parsed).map_err(|error| invalid(filter, &error)),
         }
     }
 }
 
-/// Whether a filter can be read.
+/// Validates a filter.
 ///
 /// # Errors
-/// It cannot.
+/// The filter cannot be parsed.
 pub fn check(filter: &str) -> Result<(), InvalidLogging> {
     parse(filter).map(|_| ())
 }
 
-/// Starts logging for the process. A second call changes nothing, so that tests may start several
-/// parts in one process.
+/// Initializes logging. Later calls have no effect, so that tests can start several components in
+/// one process.
 ///
 /// # Errors
-/// The filter cannot be read.
+/// The filter is invalid.
 pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parse(filter)?)
@@ -76,7 +74,7 @@ pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
         .log_internal_errors(false)
         .with_writer(|| MaskedStderr)
         .with_ansi(io::stderr().is_terminal());
-    // An error says that a subscriber is set already.
+    // `try_init` fails if a subscriber is already installed.
     let (set, change): (_, Change) = match format {
         Format::Text => {
             let builder = builder.with_target(false).with_filter_reloading();

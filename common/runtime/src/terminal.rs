@@ -1,23 +1,23 @@
-//! What a daemon says on stderr instead of running, before there is a log.
+//! Prints startup errors to stderr before logging is initialized.
 
 use std::io::Write;
 use std::process::ExitCode;
 
 use vigilmon_common::redact::{contains_token, mask_tokens};
 
-/// What was asked for cannot be done: nothing was started.
+/// The exit code for invalid arguments or settings.
 const MISUSED: u8 = 2;
 
-/// Says what is wrong with the arguments or settings.
+/// Prints a usage or configuration error, and returns its exit code.
 #[must_use]
 pub fn misused(text: &str) -> ExitCode {
     complain(text);
     ExitCode::from(MISUSED)
 }
 
-/// Writes a text to stderr, with tokens masked.
+/// Prints to stderr, with tokens masked.
 pub fn complain(text: &str) {
-    // Without stderr there is nobody to tell.
+    // A failed write to stderr cannot be reported.
     let _ = std::io::stderr().write_all(mask_tokens(text).as_bytes());
 }
 

@@ -1,4 +1,4 @@
-//! TLS: one provider for the whole process, and files of certificates and keys.
+//! Installs the TLS crypto provider, classifies TLS errors, and loads PEM certificates and keys.
 
 use std::error::Error;
 use std::io;
@@ -8,23 +8,22 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use vigilmon_common::text;
 
-/// Makes aws-lc-rs the provider of the process. Every start calls it first; more calls are
-/// harmless.
+/// Installs aws-lc-rs as the process-wide provider. Call it first at startup. Idempotent.
 pub fn install_provider() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 }
 
-/// What to do where [`refused_name`] finds one.
+/// The hint for a hostname mismatch found by [`refused_name`].
 pub const NAME_REMEDY: &str = "add the name to `names` in the [grpc] section of the coordinator's config file (or to \
      VIGILMON_GRPC_NAMES) and restart the coordinator, or connect using a name that is in its \
      certificate";
 
-/// What to do where [`is_plain`] holds of a coordinator.
+/// The hint for a coordinator connection error that matches [`is_plain`].
 pub const PLAIN_REMEDY: &str =
     "check that this is the gRPC port (8441 by default), not the HTTP port";
 
-/// The name or address by which a server was called and that its certificate does not have, where that
-/// is why a connection failed.
+/// The requested hostname or address, if the connection failed because the certificate does not
+/// cover it.
 #[must_use]
 pub fn refused_name(error: &(dyn Error + 'static)) -> Option<String> {
     use rustls::CertificateError::{NotValidForName, NotValidForNameContext};
@@ -39,13 +38,13 @@ pub fn refused_name(error: &(dyn Error + 'static)) -> Option<String> {
     }
 }
 
-/// Whether a connection failed because the other side speaks no TLS.
+/// Whether a connection failed because the peer does not use TLS.
 #[must_use]
 pub fn is_plain(error: &(dyn Error + 'static)) -> bool {
     matches!(of_tls(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
-/// Whether a connection failed because no authority that is trusted here vouches for the server.
+/// Whether a connection failed because no trusted CA signed the server's certificate.
 #[must_use]
 pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
     use rustls::CertificateError::{BadSignature, UnknownIssuer};
@@ -57,20 +56,20 @@ pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
     )
 }
 
-/// What TLS said, among the causes of an error.
+/// Finds the TLS error among the causes of `error`.
 fn of_tls<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {
-        // An I/O error hides the one that it was made of from those who ask for its source.
+        // `io::Error::source` skips the error that it wraps.
         let inner = error
             .downcast_ref::<io::Error>()
             .and_then(io::Error::get_ref);
-        let of_tls = match inner {
+        let tls_error = match inner {
             Some(inner) => inner.downcast_ref(),
             None => error.downcast_ref(),
         };
-        if of_tls.is_some() {
-            return of_tls;
+        if tls_error.is_some() {
+            return tls_error;
         }
         next = error.source();
     }
@@ -83,25 +82,23 @@ pub enum InvalidPem {
     /// The file cannot be read.
     #[error("cannot read {path}: {error}")]
     Unreadable {
-        /// Which file.
         path: PathBuf,
-        /// What is wrong.
         error: std::io::Error,
     },
-    /// It holds no PEM block of that sort.
+    /// The input has no PEM block of the expected type.
     #[error("{what} contains no PEM-encoded {sort}")]
     Empty {
-        /// Which file or setting.
+        /// The name of the file or setting.
         what: String,
         /// `certificate` or `private key`.
         sort: &'static str,
     },
 }
 
-/// Reads all of a file as text of PEM blocks, in UTF-8 whatever an editor or a shell made of it.
+/// Reads a PEM file, and converts it to UTF-8 if it was saved in another encoding.
 ///
 /// # Errors
-/// It cannot be read.
+/// The file cannot be read.
 pub fn read(path: &Path) -> Result<Vec<u8>, InvalidPem> {
     let bytes = std::fs::read(path).map_err(|error| InvalidPem::Unreadable {
         path: path.to_owned(),
@@ -111,13 +108,13 @@ pub fn read(path: &Path) -> Result<Vec<u8>, InvalidPem> {
     Ok(text.unwrap_or(bytes))
 }
 
-/// The certificates in `pem`; `what` names it in errors.
+/// Parses the certificates in `pem`. `origin` identifies the input in errors.
 ///
 /// # Errors
-/// There is none, or one is malformed.
-pub fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, InvalidPem> {
+/// There is no certificate, or one is malformed.
+pub fn certificates(pem: &[u8], origin: &str) -> Result<Vec<CertificateDer<'static>>, InvalidPem> {
     let empty = || InvalidPem::Empty {
-        what: what.to_owned(),
+        what: origin.to_owned(),
         sort: "certificate",
     };
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
@@ -129,13 +126,13 @@ pub fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static
     }
 }
 
-/// The private key in `pem`; `what` names it in errors.
+/// Parses the private key in `pem`. `origin` identifies the input in errors.
 ///
 /// # Errors
-/// There is none, or it is malformed.
-pub fn private_key(pem: &[u8], what: &str) -> Result<PrivateKeyDer<'static>, InvalidPem> {
+/// The key is missing or malformed.
+pub fn private_key(pem: &[u8], origin: &str) -> Result<PrivateKeyDer<'static>, InvalidPem> {
     PrivateKeyDer::from_pem_slice(pem).map_err(|_| InvalidPem::Empty {
-        what: what.to_owned(),
+        what: origin.to_owned(),
         sort: "private key",
     })
 }

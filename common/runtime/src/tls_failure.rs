@@ -12,9 +12,8 @@ use vigilmon_common::time::Time;
 /// Why a TLS connection failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TlsFailure {
-    /// What is wrong.
     pub cause: String,
-    /// How to fix it.
+    /// The suggested fix.
     pub remedy: &'static str,
 }
 

@@ -23,7 +23,7 @@ use crate::redact::SentSecrets;
 /// Longest assertion, in bytes: a path, an operator and a value.
 pub const JSON_ASSERTION_MAX: usize = path_guard::PATH_MAX + 1024;
 
-/// A parsed assertion; equal to another of the same path, operator and value.
+/// A parsed assertion. Equality compares the path, operator and value.
 #[derive(Clone)]
 pub struct JsonAssertion {
     text: String,
@@ -39,7 +39,7 @@ pub struct JsonAssertion {
     pattern: Option<Pattern>,
 }
 
-/// What must hold of every selected node.
+/// The operator that every selected node must satisfy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum JsonOp {
     /// Equal to the value. A number equals a string that contains the same number.
@@ -48,15 +48,12 @@ pub enum JsonOp {
     NotEqual,
     /// Less. Numbers are compared numerically, even inside strings.
     Less,
-    /// Less or equal.
     LessOrEqual,
-    /// Greater.
     Greater,
-    /// Greater or equal.
     GreaterOrEqual,
-    /// A text with that part, an array with that element, an object with that key.
+    /// Contains the value as a substring, array element or object key.
     Contains,
-    /// There.
+    /// Satisfied by any node.
     Exists,
     /// A string that the regular expression matches somewhere.
     Matches,
@@ -83,7 +80,7 @@ impl JsonOp {
 /// The word between a path and a comparison that selects the size of a node.
 const LENGTH: &str = "length";
 
-/// The operators as they are written; longer ones before those they begin with.
+/// The spelling of each operator. Longer ones precede their prefixes.
 const OPS: [(&str, JsonOp); 11] = [
     ("==", JsonOp::Equal),
     ("!=", JsonOp::NotEqual),
@@ -98,24 +95,22 @@ const OPS: [(&str, JsonOp); 11] = [
     ("missing", JsonOp::Missing),
 ];
 
-/// A text that is no assertion.
+/// An error in parsing a JSON assertion.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidJsonAssertion {
-    /// Too long.
     #[error("the assertion is longer than {JSON_ASSERTION_MAX} bytes")]
     TooLong,
-    /// Without an operator.
     #[error(
         "`{0}` has no operator after the path (==, !=, <, <=, >, >=, contains, matches, in, exists or missing)"
     )]
     NoOperator(String),
-    /// The path was refused before it was parsed.
+    /// The path was rejected before parsing.
     #[error(transparent)]
     Refused(#[from] Refused),
-    /// The path is none.
+    /// The path is not a valid JSONPath.
     #[error("`{0}` is not a valid JSONPath: {1}")]
     Path(String, String),
-    /// The value is no JSON.
+    /// The value is not valid JSON.
     #[error("`{0}` is not a valid JSON value; put strings in double quotes")]
     Value(String),
     /// `exists` takes no value.
@@ -150,25 +145,25 @@ pub enum InvalidJsonAssertion {
     Logical(String),
 }
 
-/// Whether an assertion held, and if not, what was seen.
+/// The result of evaluating a JSON assertion.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Held {
-    /// It held.
+    /// The assertion passed.
     Yes,
     /// The path selected nothing.
     NothingSelected,
-    /// This node did not satisfy it.
+    /// The assertion failed on this node.
     Was(String),
 }
 
-/// Longest node that evidence repeats, in characters.
+/// The maximum length of a node quoted in evidence, in characters.
 const SHOWN_MAX: usize = 100;
 
 impl JsonAssertion {
-    /// Reads an assertion.
+    /// Parses an assertion.
     ///
     /// # Errors
-    /// Its path, operator or value is wrong, or the path could cost too much.
+    /// The path, operator or value is invalid, or the path is too expensive to evaluate.
     pub fn parse(text: &str) -> Result<Self, InvalidJsonAssertion> {
         Self::parse_exact(text).map_err(|error| diagnosis::diagnose(text, error).0)
     }
@@ -314,7 +309,7 @@ fn operator_at(bytes: &[u8], at: usize) -> Option<(&'static str, JsonOp)> {
     let (written, op) = OPS
         .into_iter()
         .find(|(written, _)| rest.starts_with(written.as_bytes()))?;
-    // A word stands alone: `$.contains` is a path.
+    // A word operator needs delimiters: `$.contains` is a path.
     let is_word = written.as_bytes()[0].is_ascii_alphabetic();
     let space = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_whitespace);
     let before = at.checked_sub(1).and_then(|before| bytes.get(before));

@@ -1,9 +1,9 @@
-//! The judgement of an answer.
+//! Evaluates a monitor's assertions against a response.
 //!
-//! Assertions are judged in this order: status, header, text, regular expressions, JSON,
-//! latency. The first failure is the reason, all are in the evidence. A body is read up to a
-//! bound; an assertion that what was read does not meet fails as truncated, for nobody can say
-//! whether the rest would have met it. An answer that passes costs no evidence.
+//! The order is: status, headers, keywords, regular expressions, JSON, latency. The first failure
+//! becomes the reason, and the evidence lists every assertion. An assertion that a truncated body
+//! does not satisfy fails as truncated, because the rest might have satisfied it. No evidence is
+//! built for a passing response.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -20,58 +20,58 @@ use crate::monitor::{HttpSpec, Options};
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::redact::{self, SentSecrets};
 
-/// What came back.
+/// An HTTP response.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Answer<'a> {
     /// The status of the last hop.
     pub status: u16,
-    /// What the status is called, such as `Service Unavailable`; may be empty.
+    /// The reason phrase, such as `Service Unavailable`. May be empty.
     pub phrase: &'a str,
-    /// The headers, names in lower case. Only needed where the monitor expects headers.
+    /// Names are in lowercase. Required only if the monitor has header assertions.
     pub headers: &'a [(&'a str, &'a [u8])],
-    /// The body as text in UTF-8, as far as it was read.
+    /// The part of the body that was read, in UTF-8.
     pub body: &'a [u8],
-    /// Whether there was more of it.
+    /// Whether part of the body was left unread.
     pub truncated: bool,
-    /// How long the whole check took.
+    /// The duration of the entire check.
     pub took: Duration,
 }
 
-/// The judgement.
+/// The result of evaluating all assertions.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Verdict {
     /// The outcome; its reason is the first failure.
     pub outcome: Outcome,
-    /// Each assertion as judged; empty for an answer that is simply up.
+    /// One line per assertion with its result. Empty if the outcome is `Up`.
     pub assertions: Vec<String>,
-    /// What would help; empty without an idea.
+    /// A suggested fix, or empty.
     pub hint: String,
 }
 
-/// How much of a body it takes to judge an answer.
+/// How much of the body is needed to evaluate a response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Needed {
-    /// None: status or headers fail, whatever the body says.
+    /// None: a status or header assertion has already failed.
     Failed,
-    /// None: status and headers are as demanded, and nothing else is.
+    /// None: the status and headers pass, and there are no other assertions.
     Passed,
-    /// As much as has all texts that it must contain.
+    /// Enough to find all required keywords.
     Keywords,
-    /// All of it: an assertion looks at the whole body, or at the time that it took to come.
+    /// The entire body, because an assertion depends on its content or download time.
     Whole,
 }
 
-/// How much of the body is needed, once the head of an answer is there. Bodies may be slow or
-/// endless, as those of radio streams are.
+/// Determines from the status and headers how much of the body to read. A body can be slow or
+/// endless, such as a radio stream.
 #[must_use]
 pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
     let secrets = SentSecrets::default();
-    let seen = Seen::of(head, &secrets);
+    let parsed = Seen::of(head, &secrets);
     let (mut keywords, mut whole) = (false, false);
     for assertion in assertions(spec) {
         match assertion {
             Assertion::Status(_) | Assertion::Header(_) => {
-                if assertion.judge(&seen).is_some() {
+                if assertion.judge(&parsed).is_some() {
                     return Needed::Failed;
                 }
             }
@@ -91,45 +91,45 @@ pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
     }
 }
 
-/// Judges an answer.
+/// Evaluates the monitor's assertions against a response.
 #[must_use]
-pub fn judge(spec: &HttpSpec, answer: &Answer<'_>) -> Verdict {
-    judge_masked(spec, answer, &SentSecrets::default())
+pub fn judge(spec: &HttpSpec, response: &Answer<'_>) -> Verdict {
+    judge_masked(spec, response, &SentSecrets::default())
 }
 
 /// Like [`judge()`], but masks `secrets` in the text that the verdict quotes from the response.
 #[must_use]
-pub fn judge_masked(spec: &HttpSpec, answer: &Answer<'_>, secrets: &SentSecrets) -> Verdict {
-    verdict(|| assertions(spec), answer, Some(answer.status), secrets)
+pub fn judge_masked(spec: &HttpSpec, response: &Answer<'_>, secrets: &SentSecrets) -> Verdict {
+    verdict(|| assertions(spec), response, Some(response.status), secrets)
 }
 
-/// Judges how long a check took that has seen what it should, for kinds that demand nothing else.
+/// Evaluates the latency of a successful check, for check types without other assertions.
 #[must_use]
-pub fn judge_latency(options: &Options, took: Duration) -> Verdict {
-    let answer = Answer {
-        took,
+pub fn judge_latency(options: &Options, elapsed: Duration) -> Verdict {
+    let response = Answer {
+        took: elapsed,
         ..Answer::default()
     };
     let limits = || limits(options.max_latency, options.degraded_latency);
-    verdict(limits, &answer, None, &SentSecrets::default())
+    verdict(limits, &response, None, &SentSecrets::default())
 }
 
-/// The judgement of these assertions: the first that fails is the reason.
+/// Evaluates `assertions`. The first failure becomes the reason.
 fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
     assertions: impl Fn() -> A,
-    answer: &Answer<'_>,
+    response: &Answer<'_>,
     status: Option<u16>,
     secrets: &SentSecrets,
 ) -> Verdict {
-    let seen = Seen::of(answer, secrets);
-    let Some(first) = assertions().find_map(|assertion| assertion.judge(&seen)) else {
+    let parsed = Seen::of(response, secrets);
+    let Some(first) = assertions().find_map(|assertion| assertion.judge(&parsed)) else {
         return Verdict {
             outcome: Outcome::Up,
             assertions: Vec::new(),
             hint: String::new(),
         };
     };
-    let line = |assertion: Assertion<'a>| match assertion.judge(&seen) {
+    let line = |assertion: Assertion<'a>| match assertion.judge(&parsed) {
         Some(failure) => format!("{assertion}: failed, {}", failure.evidence),
         None => format!("{assertion}: ok"),
     };
@@ -148,7 +148,7 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
     }
 }
 
-/// An answer with what is derived from it once.
+/// A response with its lazily decoded text and JSON.
 struct Seen<'a> {
     answer: &'a Answer<'a>,
     secrets: &'a SentSecrets,
@@ -157,9 +157,9 @@ struct Seen<'a> {
 }
 
 impl<'a> Seen<'a> {
-    fn of(answer: &'a Answer<'a>, secrets: &'a SentSecrets) -> Self {
+    fn of(response: &'a Answer<'a>, secrets: &'a SentSecrets) -> Self {
         Self {
-            answer,
+            answer: response,
             secrets,
             text: OnceCell::new(),
             json: OnceCell::new(),
@@ -178,7 +178,6 @@ impl<'a> Seen<'a> {
     }
 }
 
-/// One demand of a monitor.
 #[derive(Clone, Copy)]
 enum Assertion<'a> {
     Status(&'a HttpSpec),
@@ -192,7 +191,7 @@ enum Assertion<'a> {
     DegradedLatency(DegradedLatency),
 }
 
-/// Every demand of a monitor, in the order of judgement.
+/// A monitor's assertions, in evaluation order.
 fn assertions(spec: &HttpSpec) -> impl Iterator<Item = Assertion<'_>> {
     std::iter::once(Assertion::Status(spec))
         .chain(spec.expect_headers.iter().map(Assertion::Header))
@@ -208,7 +207,6 @@ fn assertions(spec: &HttpSpec) -> impl Iterator<Item = Assertion<'_>> {
         .chain(limits(spec.max_latency, spec.degraded_latency))
 }
 
-/// The demands on the time that a check takes.
 fn limits<'a>(
     max: Option<Duration>,
     degraded: Option<DegradedLatency>,
@@ -241,55 +239,55 @@ impl Failure {
 }
 
 impl Assertion<'_> {
-    fn judge(&self, seen: &Seen<'_>) -> Option<Failure> {
+    fn judge(&self, parsed: &Seen<'_>) -> Option<Failure> {
         match self {
-            Self::Status(spec) => status(spec, seen.answer),
-            Self::Header(expected) => header(expected, seen.answer, seen.secrets),
-            Self::Contains(text) => contains(text, seen),
-            Self::NotContains(text) => seen.text().contains(text).then(|| {
-                let said = format!("body contains `{text}`");
-                Failure::new(ReasonCode::HttpBody, said, "found in the body")
+            Self::Status(spec) => status(spec, parsed.answer),
+            Self::Header(expected) => header(expected, parsed.answer, parsed.secrets),
+            Self::Contains(text) => contains(text, parsed),
+            Self::NotContains(text) => parsed.text().contains(text).then(|| {
+                let message = format!("body contains `{text}`");
+                Failure::new(ReasonCode::HttpBody, message, "found in the body")
             }),
-            Self::Matches(pattern) => (!pattern.is_match(seen.text())).then(|| {
-                let said = format!("body does not match `{}`", pattern.as_str());
-                not_met(seen, ReasonCode::HttpBody, said, "no match in the body")
+            Self::Matches(pattern) => (!pattern.is_match(parsed.text())).then(|| {
+                let message = format!("body does not match `{}`", pattern.as_str());
+                not_met(parsed, ReasonCode::HttpBody, message, "no match in the body")
             }),
-            Self::NotMatches(pattern) => pattern.is_match(seen.text()).then(|| {
+            Self::NotMatches(pattern) => pattern.is_match(parsed.text()).then(|| {
                 let text = format!("body matches `{}`", pattern.as_str());
                 Failure::new(ReasonCode::HttpBody, text, "found in the body")
             }),
-            Self::Json(assertion) => json(assertion, seen),
-            Self::MaxLatency(limit) => slower(*limit, seen.answer.took)
-                .map(|said| Failure::new(ReasonCode::Latency, said.clone(), said)),
-            Self::DegradedLatency(thresholds) => degraded(thresholds, seen.answer.took),
+            Self::Json(assertion) => json(assertion, parsed),
+            Self::MaxLatency(limit) => slower(*limit, parsed.answer.took)
+                .map(|message| Failure::new(ReasonCode::Latency, message.clone(), message)),
+            Self::DegradedLatency(thresholds) => degraded(thresholds, parsed.answer.took),
         }
     }
 }
 
-fn status(spec: &HttpSpec, answer: &Answer<'_>) -> Option<Failure> {
-    if spec.expect_status.contains(answer.status) {
+fn status(spec: &HttpSpec, response: &Answer<'_>) -> Option<Failure> {
+    if spec.expect_status.contains(response.status) {
         return None;
     }
-    let said = format!("{} {}", answer.status, answer.phrase);
-    let said = said.trim_end().to_owned();
-    let evidence = format!("got {}", answer.status);
-    Some(Failure::new(ReasonCode::HttpStatus, said, evidence))
+    let message = format!("{} {}", response.status, response.phrase);
+    let message = message.trim_end().to_owned();
+    let evidence = format!("got {}", response.status);
+    Some(Failure::new(ReasonCode::HttpStatus, message, evidence))
 }
 
-fn header(expected: &ExpectHeader, answer: &Answer<'_>, secrets: &SentSecrets) -> Option<Failure> {
+fn header(expected: &ExpectHeader, response: &Answer<'_>, secrets: &SentSecrets) -> Option<Failure> {
     let ExpectHeader { name, value } = expected;
     let values = || {
-        let named = answer.headers.iter().filter(|(other, _)| other == name);
+        let named = response.headers.iter().filter(|(other, _)| other == name);
         named.map(|(_, value)| String::from_utf8_lossy(value))
     };
-    let meets = |seen: &str| {
-        let bare = seen.split(';').next().unwrap_or_default();
-        value.is_empty() || seen.trim() == value || bare.trim() == value
+    let meets = |actual: &str| {
+        let bare = actual.split(';').next().unwrap_or_default();
+        value.is_empty() || actual.trim() == value || bare.trim() == value
     };
-    if values().any(|seen| meets(&seen)) {
+    if values().any(|actual| meets(&actual)) {
         return None;
     }
-    let (said, evidence) = match values().next() {
+    let (message, evidence) = match values().next() {
         None => (
             format!("header {name} is missing"),
             "header is missing".to_owned(),
@@ -298,50 +296,50 @@ fn header(expected: &ExpectHeader, answer: &Answer<'_>, secrets: &SentSecrets) -
             format!("header {name} does not have the expected value"),
             "got a different value".to_owned(),
         ),
-        Some(seen) => {
-            let seen = secrets.quote(&seen, 100);
+        Some(actual) => {
+            let actual = secrets.quote(&actual, 100);
             (
-                format!("header {name} is `{seen}`, expected `{value}`"),
-                format!("got `{seen}`"),
+                format!("header {name} is `{actual}`, expected `{value}`"),
+                format!("got `{actual}`"),
             )
         }
     };
-    Some(Failure::new(ReasonCode::HttpHeader, said, evidence))
+    Some(Failure::new(ReasonCode::HttpHeader, message, evidence))
 }
 
-fn contains(keyword: &str, seen: &Seen<'_>) -> Option<Failure> {
-    if seen.text().contains(keyword) {
+fn contains(keyword: &str, parsed: &Seen<'_>) -> Option<Failure> {
+    if parsed.text().contains(keyword) {
         return None;
     }
-    let said = format!("body does not contain `{keyword}`");
-    let near_miss = seen
+    let message = format!("body does not contain `{keyword}`");
+    let near_miss = parsed
         .json()
         .ok()
-        .filter(|_| white_space::same_without(seen.text(), keyword));
+        .filter(|_| white_space::same_without(parsed.text(), keyword));
     let Some(document) = near_miss else {
         return Some(not_met(
-            seen,
+            parsed,
             ReasonCode::HttpBody,
-            said,
+            message,
             "not found in the body",
         ));
     };
     let mut failure = Failure::new(
         ReasonCode::HttpBody,
-        format!("{said} (only the whitespace differs)"),
+        format!("{message} (only the whitespace differs)"),
         "only the whitespace differs",
     );
-    failure.hint = white_space::hint(document, keyword, seen.secrets);
+    failure.hint = white_space::hint(document, keyword, parsed.secrets);
     Some(failure)
 }
 
-fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
+fn json(assertion: &JsonAssertion, parsed: &Seen<'_>) -> Option<Failure> {
     // A long assertion must leave room for the cause.
     let text = || super::json::cut(assertion.as_str());
-    let document = match seen.json() {
+    let document = match parsed.json() {
         Ok(document) => document,
         Err(error) => {
-            let cause = match seen.text().trim_start().chars().next() {
+            let cause = match parsed.text().trim_start().chars().next() {
                 None => "it is empty".to_owned(),
                 Some('<') => format!("it looks like HTML or XML: {error}"),
                 Some(_) => error.to_string(),
@@ -351,10 +349,10 @@ fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
                 text()
             );
             let evidence = format!("the body is not JSON ({cause})");
-            return Some(not_met(seen, ReasonCode::HttpJson, reason, &evidence));
+            return Some(not_met(parsed, ReasonCode::HttpJson, reason, &evidence));
         }
     };
-    let violation = assertion.violation(document, seen.secrets)?;
+    let violation = assertion.violation(document, parsed.secrets)?;
     let reason = format!("`{}` failed: {}", text(), violation.text);
     Some(Failure {
         hint: violation.hint.to_owned(),
@@ -362,45 +360,45 @@ fn json(assertion: &JsonAssertion, seen: &Seen<'_>) -> Option<Failure> {
     })
 }
 
-/// A demand that what was read of the body does not meet: truncated, if there was more.
-fn not_met(seen: &Seen<'_>, code: ReasonCode, said: String, evidence: &str) -> Failure {
-    if !seen.answer.truncated {
-        return Failure::new(code, said, evidence);
+/// The failure of a body assertion, reported as truncated if part of the body was unread.
+fn not_met(parsed: &Seen<'_>, code: ReasonCode, message: String, evidence: &str) -> Failure {
+    if !parsed.answer.truncated {
+        return Failure::new(code, message, evidence);
     }
-    let read = seen.answer.body.len();
+    let read = parsed.answer.body.len();
     Failure::new(
         ReasonCode::HttpBodyTruncated,
-        format!("{said} (only the first {read} bytes were read)"),
+        format!("{message} (only the first {read} bytes were read)"),
         format!("{evidence} (only the first {read} bytes were read)"),
     )
 }
 
-fn slower(limit: Duration, took: Duration) -> Option<String> {
-    let said = || {
+fn slower(limit: Duration, elapsed: Duration) -> Option<String> {
+    let message = || {
         format!(
             "took {}, exceeding {}",
-            duration::rounded(took),
+            duration::rounded(elapsed),
             duration::format(limit)
         )
     };
-    (took > limit).then(said)
+    (elapsed > limit).then(message)
 }
 
-fn degraded(thresholds: &DegradedLatency, took: Duration) -> Option<Failure> {
-    let critical = thresholds.critical.and_then(|limit| slower(limit, took));
-    let said = match critical {
-        Some(said) => format!("{said} (critical)"),
+fn degraded(thresholds: &DegradedLatency, elapsed: Duration) -> Option<Failure> {
+    let critical = thresholds.critical.and_then(|limit| slower(limit, elapsed));
+    let message = match critical {
+        Some(message) => format!("{message} (critical)"),
         None => {
-            let said = slower(thresholds.warning, took)?;
-            let two = thresholds.critical.is_some();
-            if two {
-                format!("{said} (warning)")
+            let message = slower(thresholds.warning, elapsed)?;
+            let has_critical = thresholds.critical.is_some();
+            if has_critical {
+                format!("{message} (warning)")
             } else {
-                said
+                message
             }
         }
     };
-    let mut failure = Failure::new(ReasonCode::Latency, said.clone(), said);
+    let mut failure = Failure::new(ReasonCode::Latency, message.clone(), message);
     failure.degraded = true;
     Some(failure)
 }

@@ -1,7 +1,7 @@
-//! Assertions: what a monitor demands of an answer, and the judgement.
+//! Parses and evaluates assertions on responses.
 //!
-//! [`judge()`] turns an answer into an outcome. Everything that users write is parsed here into
-//! values that cost a bounded amount of time and memory to apply.
+//! [`judge()`] turns a response into an outcome. Parsing ensures that user input can be evaluated
+//! in bounded time and memory.
 
 mod json;
 mod judge;

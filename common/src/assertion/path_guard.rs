@@ -1,33 +1,29 @@
-//! The guard before a JSONPath is parsed or evaluated.
+//! Limits the complexity of a JSONPath before it is parsed or evaluated.
 //!
-//! The parser descends once per bracket and would overflow the stack; some short paths select
-//! more nodes than memory holds, or compile an expression per node. What passes here is parsed
-//! on a bounded stack and evaluated in time and space that the body's size bounds.
+//! The parser recurses per bracket and could overflow the stack. Some short paths select more nodes
+//! than fit in memory, or compile a regular expression per node. An accepted path needs bounded
+//! stack to parse, and time and space bounded by the body's size to evaluate.
 
 /// Longest path, in bytes.
 pub const PATH_MAX: usize = 1024;
 /// Deepest nesting of brackets and parentheses.
 const DEPTH_MAX: usize = 64;
-/// Most `..` steps: each may multiply the selected nodes by the document's depth.
+/// The limit on `..` steps. Each can multiply the selected nodes by the document's depth.
 const DESCENTS_MAX: usize = 2;
-/// Most `,` between selectors: each may double the selected nodes.
+/// The limit on `,` between selectors. Each can double the selected nodes.
 const UNIONS_MAX: usize = 8;
 /// Deepest nesting of filters.
 const FILTERS_MAX: usize = 2;
 
-/// Why a path is refused before it is parsed.
+/// Why a path was rejected before parsing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refused {
-    /// Too long.
     #[error("the path is longer than {PATH_MAX} bytes")]
     TooLong,
-    /// Too deep.
     #[error("the path has more than {DEPTH_MAX} levels of nested brackets")]
     TooDeep,
-    /// Brackets do not pair.
     #[error("the path has unbalanced brackets or quotes")]
     Unpaired,
-    /// Too costly to evaluate.
     #[error("the path is too expensive to evaluate: {0}")]
     TooCostly(&'static str),
 }
@@ -37,22 +33,22 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
     if path.len() > PATH_MAX {
         return Err(Refused::TooLong);
     }
-    let mut seen = Seen::default();
+    let mut scanner = Seen::default();
     let mut bytes = path.bytes().peekable();
     while let Some(byte) = bytes.next() {
         match byte {
             b'\'' | b'"' => skip_string(&mut bytes, byte)?,
             b'.' if bytes.peek() == Some(&b'.') => {
                 bytes.next();
-                seen.descents += 1;
+                scanner.descents += 1;
             }
-            _ => seen.take(byte)?,
+            _ => scanner.take(byte)?,
         }
     }
-    if !seen.open.is_empty() {
+    if !scanner.open.is_empty() {
         return Err(Refused::Unpaired);
     }
-    seen.cost(path)
+    scanner.cost(path)
 }
 
 fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Refused> {
@@ -66,10 +62,10 @@ fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Re
     Err(Refused::Unpaired)
 }
 
-/// What of a path has been read, outside strings.
+/// Counts the constructs of a path, outside string literals.
 #[derive(Default)]
 struct Seen {
-    /// The brackets that are open, and how many filters began in each.
+    /// The stack of open brackets.
     open: Vec<u8>,
     filters: usize,
     deepest_filter: usize,
@@ -105,13 +101,13 @@ impl Seen {
     }
 
     fn close(&mut self, byte: u8) -> Result<(), Refused> {
-        let fits = match self.open.last() {
+        let is_paired = match self.open.last() {
             Some(b'[') => byte == b']',
             Some(b'(') => byte == b')',
             Some(b'{') => byte == b'}',
             _ => false,
         };
-        if !fits {
+        if !is_paired {
             return Err(Refused::Unpaired);
         }
         self.end_filters_at(self.open.len());
@@ -142,8 +138,8 @@ impl Seen {
                 "counted repetition in a regular expression",
             ),
         ];
-        match too_costly.into_iter().find(|(holds, _)| *holds) {
-            Some((_, why)) => Err(Refused::TooCostly(why)),
+        match too_costly.into_iter().find(|(applies, _)| *applies) {
+            Some((_, reason)) => Err(Refused::TooCostly(reason)),
             None => Ok(()),
         }
     }

@@ -1,4 +1,4 @@
-//! Regular expressions on bodies: linear in time, bounded in size.
+//! Compiles regular expressions for assertions, with linear matching time and bounded memory.
 
 use std::fmt;
 
@@ -9,29 +9,26 @@ const COMPILED_MAX: usize = 256 * 1024;
 /// Largest cache of a matcher, in bytes.
 const CACHE_MAX: usize = 512 * 1024;
 
-/// A compiled expression; equal to another of the same text.
+/// A compiled regular expression. Equality compares the source text.
 #[derive(Clone)]
 pub struct Pattern(regex::Regex);
 
-/// A text that is no expression that may be used.
+/// An error in compiling a regular expression.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidPattern {
-    /// Too long.
     #[error("the regular expression is longer than {PATTERN_MAX} bytes")]
     TooLong,
-    /// It would need too much memory.
     #[error("`{0}` requires too much memory; use smaller repetition counts")]
     TooLarge(String),
-    /// Not an expression.
     #[error("`{0}` is not a valid regular expression: {1}")]
     Syntax(String, String),
 }
 
 impl Pattern {
-    /// Compiles an expression.
+    /// Compiles a regular expression.
     ///
     /// # Errors
-    /// The text is none, or one that is too large.
+    /// The expression is invalid or too large.
     pub fn parse(text: &str) -> Result<Self, InvalidPattern> {
         if text.len() > PATTERN_MAX {
             return Err(InvalidPattern::TooLong);
@@ -46,11 +43,11 @@ impl Pattern {
                 if matches!(error, regex::Error::CompiledTooBig(_)) {
                     return InvalidPattern::TooLarge(shown());
                 }
-                // The last line says what is wrong; those before it point at the place.
-                let whole = error.to_string();
-                let last = whole.lines().last().unwrap_or_default();
-                let what = last.trim().trim_start_matches("error: ").to_owned();
-                InvalidPattern::Syntax(shown(), what)
+                // The last line has the cause. The preceding lines show the position.
+                let message = error.to_string();
+                let last = message.lines().last().unwrap_or_default();
+                let cause = last.trim().trim_start_matches("error: ").to_owned();
+                InvalidPattern::Syntax(shown(), cause)
             })
     }
 
@@ -60,7 +57,7 @@ impl Pattern {
         self.0.as_str()
     }
 
-    /// Whether it matches somewhere.
+    /// Whether the expression matches anywhere in `text`.
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
         self.0.is_match(text)

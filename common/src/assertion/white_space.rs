@@ -1,20 +1,21 @@
-//! The near miss of keywords on JSON: `"status":"ok"` against `"status": "ok"`.
+//! Detects keywords that differ from a JSON body only in whitespace, such as `"status":"ok"` and
+//! `"status": "ok"`.
 //!
-//! `contains` is exact. Where a body is JSON and only white space keeps a keyword from matching,
-//! the reason says so, and the hint names the JSON assertion that is blind to white space.
+//! `contains` matches exactly, so the check fails. The hint suggests an equivalent JSON assertion,
+//! which ignores whitespace.
 
 use serde_json::Value;
 
 use crate::redact::SentSecrets;
 
-/// Whether a text contains a keyword once neither has white space.
+/// Whether `text` contains `keyword`, ignoring whitespace in both.
 pub(super) fn same_without(text: &str, keyword: &str) -> bool {
     let bare = |text: &str| -> String { text.chars().filter(|c| !c.is_whitespace()).collect() };
     let keyword = bare(keyword);
     !keyword.is_empty() && bare(text).contains(&keyword)
 }
 
-/// What to write in place of a keyword that missed by white space.
+/// Suggests a JSON assertion to replace `keyword`.
 pub(super) fn hint(document: &Value, keyword: &str, secrets: &SentSecrets) -> String {
     let pair = pair(keyword);
     let path = pair.as_ref().and_then(|(key, value)| {
@@ -33,7 +34,7 @@ pub(super) fn hint(document: &Value, keyword: &str, secrets: &SentSecrets) -> St
     }
 }
 
-/// The JSON assertion that a hint of ours says to write instead of a keyword.
+/// Extracts the suggested JSON assertion from a whitespace hint.
 #[must_use]
 pub fn suggested(hint: &str) -> Option<String> {
     // Agents before 0.2.0 send `write` instead of `use`.
@@ -43,14 +44,14 @@ pub fn suggested(hint: &str) -> Option<String> {
     Some(quoted.replace(r"'\''", "'"))
 }
 
-/// Whether a JSON assertion that was suggested stands for this keyword.
+/// Whether a suggested JSON assertion is the replacement for `keyword`.
 #[must_use]
 pub fn stands_for(assertion: &str, keyword: &str) -> bool {
     let demand = |(key, value): (String, Value)| format!("{} == {value}", step(&key));
     pair(keyword).is_some_and(|pair| assertion.ends_with(&demand(pair)))
 }
 
-/// The key and value that a keyword names: `"status":"ok"`, with or without braces.
+/// Parses a keyword such as `"status":"ok"`, with or without braces, into its key and value.
 fn pair(keyword: &str) -> Option<(String, Value)> {
     let trimmed = keyword.trim().trim_end_matches(',');
     let braced = [trimmed.to_owned(), format!("{{{trimmed}}}")];
@@ -63,11 +64,12 @@ fn pair(keyword: &str) -> Option<(String, Value)> {
     object.into_iter().next()
 }
 
-/// The path to the first object in which `key` has `value`. As deep as documents are parsed.
+/// The path to the first object in which `key` has `value`. The parser's depth limit bounds the
+/// recursion.
 fn path_to(document: &Value, key: &str, value: &Value, path: String) -> Option<String> {
     if let Value::Array(elements) = document {
-        let mut places = elements.iter().enumerate();
-        return places.find_map(|(n, next)| path_to(next, key, value, format!("{path}[{n}]")));
+        let mut indexed = elements.iter().enumerate();
+        return indexed.find_map(|(n, next)| path_to(next, key, value, format!("{path}[{n}]")));
     }
     let Value::Object(entries) = document else {
         return None;

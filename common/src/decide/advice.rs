@@ -1,4 +1,4 @@
-//! What a monitor's settings amount to, for whoever chooses them.
+//! Derives warnings and the worst-case detection time from a monitor's settings.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::plural::counted;
 use crate::quorum::{InvalidQuorum, Policy, Quorum};
 use crate::rdap;
 
-/// From a decision to its message.
+/// The time allowed between a decision and its notification.
 const TELLING: Duration = Duration::from_secs(1);
 
 /// The warnings about a monitor's quorum and its check, in one line. Empty if there are none.
@@ -43,7 +43,7 @@ pub fn quorum_advice(spec: &MonitorSpec, view: Option<&View>) -> Option<String> 
     }
 }
 
-/// What is risky about a monitor's quorum, and what to do about it.
+/// A warning about a risky quorum setting, with the fix.
 #[must_use]
 pub fn advice(spec: &MonitorSpec) -> Option<&'static str> {
     risk(spec, Quorum::new(spec.quorum, spec.regions.len()).ok()?)
@@ -67,12 +67,12 @@ fn risk(spec: &MonitorSpec, quorum: Quorum) -> Option<&'static str> {
     }
 }
 
-/// How soon an outage in all regions is told while `watching` of them check it and see it up: the widest gap between
-/// their slots, a check that times out, and a round.
+/// The worst-case time to alert on a global outage if `passing_regions` regions report the monitor
+/// as up: the longest gap between their checks, plus a timeout and a confirmation round.
 #[must_use]
-pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
+pub fn detection_bound(spec: &MonitorSpec, passing_regions: usize) -> Duration {
     let assigned = spec.regions.len();
-    let gaps = assigned - watching.clamp(1, assigned) + 1;
+    let gaps = assigned - passing_regions.clamp(1, assigned) + 1;
     let cached = spec
         .kind
         .domain()
@@ -90,10 +90,10 @@ pub fn detection_bound(spec: &MonitorSpec, watching: usize) -> Duration {
 pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
     let regions = view.regions.iter();
     let passing = regions.filter(|region| region.standing == Standing::Passing);
-    let watching = match view.status {
+    let voting = match view.status {
         Status::Up | Status::Degraded => passing.count(),
         Status::Down | Status::Unknown => view.eligible_regions(),
         Status::Paused => return None,
     };
-    Some(detection_bound(spec, watching))
+    Some(detection_bound(spec, voting))
 }

@@ -1,33 +1,36 @@
-//! The numbers in the rules that are the same for all monitors.
+//! Decision parameters that apply to all monitors.
 //!
-//! They are a value so that the simulator can run the engine with one of them wrong, and show that it notices.
-//! Operators set `flap_hold` alone.
+//! They are held in a struct so that the simulator can inject a wrong value and verify that it is
+//! detected. Only `flap_hold` is configurable.
 
 use std::time::Duration;
 
 use crate::fleet::budget::{PER_AGENT, PER_HOST, PER_MONITOR, Rate};
 use crate::fleet::quarantine::Thresholds;
 
-/// See the module.
+/// The parameters of the decision engine.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Constants {
-    /// A vote counts for two intervals, a timeout and this, which is for waiting and transport.
+    /// A vote is valid for two intervals, a timeout and this allowance for queuing and transport.
     pub window_slack: Duration,
-    /// A failed check confirms one that started at least so long before; closer ones are one look.
+    /// The minimum time between the starts of two failed checks for the second to confirm the
+    /// first.
     pub confirm_after: Duration,
     /// How long a global incident must be refuted before it narrows.
     pub narrow_after: Duration,
-    /// A named region is given up after this silence, or after a vote's window if that is longer.
+    /// An affected region is dropped from an incident after this long without results, or after the
+    /// vote window if that is longer.
     pub silence_min: Duration,
-    /// So many openings or changes of scope within an hour are flapping.
+    /// The number of openings or scope changes within an hour that counts as flapping.
     pub flap_changes: usize,
-    /// How long a flapping monitor must be well before its incident ends or narrows; zero: no longer than others.
+    /// How long a flapping monitor must be healthy before its incident is resolved or narrowed.
+    /// Zero disables the hold.
     pub flap_hold: Duration,
-    /// When a region is not trusted.
+    /// The thresholds for quarantining a region.
     pub quarantine: Thresholds,
-    /// Checks outside the slots that one agent may be asked for.
+    /// The rate limit of unscheduled checks per agent.
     pub budget_per_agent: Rate,
-    /// The same towards one host.
+    /// The rate limit of unscheduled checks per target host.
     pub budget_per_host: Rate,
     /// The requests per monitor and agent that are granted before these budgets apply.
     #[doc(hidden)]

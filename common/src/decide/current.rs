@@ -118,7 +118,7 @@ impl MonitorState {
         let failing = self.voters.iter().filter(|voter| {
             let region = voter
                 .region_index()
-                .and_then(|place| self.regions.get(place));
+                .and_then(|index| self.regions.get(index));
             voter.is_failing(now, window)
                 && region.is_some_and(|it| it.is_down() && incident.named.contains(&it.name))
         });

@@ -34,9 +34,9 @@ impl MonitorState {
                 .any(|(agent, _)| *agent == voter.agent);
         }
         let mut eligible = 0;
-        for place in 0..self.regions.len() {
-            self.regions[place].declines = self.region_declines(place);
-            eligible += usize::from(!self.regions[place].declines);
+        for index in 0..self.regions.len() {
+            self.regions[index].declines = self.region_declines(index);
+            eligible += usize::from(!self.regions[index].declines);
         }
         // If too few are left, the quorum stays as configured and cannot be reached.
         let quorum = |regions| Quorum::new(self.rules.policy, regions).ok();
@@ -45,9 +45,9 @@ impl MonitorState {
         self.apply_quarantine();
     }
 
-    fn region_declines(&self, place: usize) -> bool {
-        let mut voters = self.voters_in(place).peekable();
-        let name = &self.regions[place].name;
+    fn region_declines(&self, index: usize) -> bool {
+        let mut voters = self.voters_in(index).peekable();
+        let name = &self.regions[index].name;
         let has_agent = voters.peek().is_some() || self.declining.iter().any(|(_, it)| it == name);
         has_agent && voters.all(|voter: &Voter| voter.lost.is_none() && voter.declines())
     }

@@ -1,5 +1,6 @@
-//! Evidence: what a decision rested on, the rule that made it, and what would have changed it;
-//! enough to answer "why was I paged?" for ever, whatever is edited later.
+//! Builds the evidence for a decision: the votes, the rule that applied, and what would have
+//! changed the outcome. Evidence is self-contained, so it still explains an alert after the monitor
+//! is edited.
 
 use std::time::Duration;
 
@@ -10,10 +11,10 @@ use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Stand
 use crate::plural::counted;
 use crate::time::Time;
 
-/// A decision, as far as its evidence words it differently.
+/// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decided<'a> {
     OpenedGlobal,
-    /// The places of the regions whose failure lasted.
+    /// The indexes of the regions that have failed for `regional_after`.
     OpenedRegional(&'a [usize]),
     Widened,
     Narrowed,
@@ -22,9 +23,9 @@ pub(super) enum Decided<'a> {
 }
 
 impl MonitorState {
-    /// The evidence of a decision made now; the regions must have been counted now.
-    pub(super) fn evidence(&self, decided: &Decided<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.wording(decided);
+    /// The evidence for a decision. The votes must have just been counted.
+    pub(super) fn evidence(&self, decision: &Decided<'_>, now: Time) -> Evidence {
+        let (rule, otherwise) = self.wording(decision);
         Evidence {
             rule,
             otherwise,
@@ -46,18 +47,18 @@ impl MonitorState {
 
     pub(super) fn region_votes(&self, now: Time) -> Vec<RegionEvidence> {
         (0..self.regions.len())
-            .map(|place| self.region_evidence(place, now))
+            .map(|index| self.region_evidence(index, now))
             .collect()
     }
 
-    fn region_evidence(&self, place: usize, now: Time) -> RegionEvidence {
-        let region = &self.regions[place];
-        let (standing, because) = match self.all_gone(place, now) {
-            Some(gone) if region.vote == Some(Vote::Up) => (Standing::Stale, gone),
-            Some(_) | None => self.standing(place, now),
+    fn region_evidence(&self, index: usize, now: Time) -> RegionEvidence {
+        let region = &self.regions[index];
+        let (standing, because) = match self.all_gone(index, now) {
+            Some(disconnected) if region.vote == Some(Vote::Up) => (Standing::Stale, disconnected),
+            Some(_) | None => self.standing(index, now),
         };
         let mut agents: Vec<AgentEvidence> = self
-            .voters_in(place)
+            .voters_in(index)
             .map(|voter| agent_evidence(voter, now))
             .collect();
         agents.sort_by_key(|agent| agent.agent);
@@ -70,47 +71,48 @@ impl MonitorState {
         }
     }
 
-    /// How a region stands, and why it has no vote if it has none.
-    pub(super) fn standing(&self, place: usize, now: Time) -> (Standing, String) {
-        match self.regions[place].vote {
+    /// A region's voting status, with the reason if it has no vote.
+    pub(super) fn standing(&self, index: usize, now: Time) -> (Standing, String) {
+        match self.regions[index].vote {
             Some(Vote::Down) => (Standing::Failing, String::new()),
             Some(Vote::Up) => (Standing::Passing, String::new()),
-            None if self.regions[place].abstains => {
+            None if self.regions[index].abstains => {
                 (Standing::Abstaining, "the region is quarantined".to_owned())
             }
             None => {
                 let voted = |voter: &&Voter| voter.vote.is_some();
                 let last = self
-                    .voters_in(place)
+                    .voters_in(index)
                     .filter(voted)
                     .max_by_key(|voter| started(voter));
                 match last {
-                    Some(_) if self.cannot_judge(place) => {
-                        (Standing::Abstaining, self.why_abstaining(place))
+                    Some(_) if self.cannot_judge(index) => {
+                        (Standing::Abstaining, self.why_abstaining(index))
                     }
                     Some(voter) => (Standing::Stale, self.why_stale(voter, now)),
-                    None => (Standing::Abstaining, self.why_abstaining(place)),
+                    None => (Standing::Abstaining, self.why_abstaining(index)),
                 }
             }
         }
     }
 
-    /// Where the votes of a region still count although all its agents are gone: for how long.
-    fn all_gone(&self, place: usize, now: Time) -> Option<String> {
+    /// Describes the disconnection, if all of the region's counted votes are from disconnected
+    /// agents.
+    fn all_gone(&self, index: usize, now: Time) -> Option<String> {
         let window = self.rules.window();
         let mut counted = self
-            .voters_in(place)
+            .voters_in(index)
             .filter(|voter| voter.counts(now, window));
-        let gone = counted.try_fold(Time::EPOCH, |last, voter| Some(last.max(voter.lost?)))?;
+        let disconnected = counted.try_fold(Time::EPOCH, |last, voter| Some(last.max(voter.lost?)))?;
         Some(format!(
             "its agent has been disconnected for {}",
-            span(now.since(gone))
+            span(now.since(disconnected))
         ))
     }
 
-    /// Whether agents of the region look, and cannot tell how the target is.
-    fn cannot_judge(&self, place: usize) -> bool {
-        self.voters_in(place)
+    /// Whether the latest result of a connected agent in the region is inconclusive.
+    fn cannot_judge(&self, index: usize) -> bool {
+        self.voters_in(index)
             .any(|voter| voter.lost.is_none() && voter.inconclusive.is_some())
     }
 
@@ -131,28 +133,28 @@ impl MonitorState {
         }
     }
 
-    fn why_abstaining(&self, place: usize) -> String {
-        let mut voters = self.voters_in(place);
+    fn why_abstaining(&self, index: usize) -> String {
+        let mut voters = self.voters_in(index);
         match voters.find_map(|voter| voter.inconclusive.as_deref()) {
             Some(reason) => format!("inconclusive: {reason}"),
-            None if self.voters_in(place).next().is_none() => {
+            None if self.voters_in(index).next().is_none() => {
                 "no agent is checking the monitor".to_owned()
             }
             None => "no vote yet".to_owned(),
         }
     }
 
-    pub(super) fn voters_in(&self, place: usize) -> impl Iterator<Item = &Voter> {
+    pub(super) fn voters_in(&self, index: usize) -> impl Iterator<Item = &Voter> {
         self.voters
             .iter()
-            .filter(move |voter| voter.region_index() == Some(place))
+            .filter(move |voter| voter.region_index() == Some(index))
     }
 
-    fn wording(&self, decided: &Decided<'_>) -> (String, String) {
+    fn wording(&self, decision: &Decided<'_>) -> (String, String) {
         let quorum = self.rules.quorum;
-        let (k, all) = (quorum.required(), quorum.assigned());
+        let (required, assigned) = (quorum.required(), quorum.assigned());
         let (down, up) = (self.count.down, self.count.live_up);
-        match decided {
+        match decision {
             Decided::OpenedGlobal => (
                 self.met(),
                 format!("{}, no incident would have opened", self.without_down()),
@@ -164,7 +166,7 @@ impl MonitorState {
                     self.without_down()
                 ),
             ),
-            Decided::OpenedRegional(places) => self.lasting(places),
+            Decided::OpenedRegional(indexes) => self.lasting(indexes),
             Decided::Narrowed => (
                 self.refuted(),
                 format!(
@@ -175,7 +177,7 @@ impl MonitorState {
             Decided::Flapping => (
                 format!(
                     "the monitor went down or changed scope {} times within an hour; {up} of \
-                     {all} now voting up",
+                     {assigned} now voting up",
                     self.rules.constants.flap_changes
                 ),
                 "with fewer changes, each one would have triggered a notification".to_owned(),
@@ -186,17 +188,17 @@ impl MonitorState {
             ),
             Decided::Closed(Resolution::Recovered) => (
                 format!(
-                    "no down votes, {up} of {all} voting up ({k} required), and every affected \
+                    "no down votes, {up} of {assigned} voting up ({required} required), and every affected \
                      region has voted up since its last down vote"
                 ),
                 format!(
                     "with one down vote, or fewer than {}, the incident would have stayed open",
-                    counted(k, "up vote"),
+                    counted(required, "up vote"),
                 ),
             ),
             Decided::Closed(Resolution::Unobserved) => (
                 format!(
-                    "no down votes, {up} of {all} voting up ({k} required), and no results from \
+                    "no down votes, {up} of {assigned} voting up ({required} required), and no results from \
                      {} for at least {}, so recovery was not observed there",
                     self.names(|region| region.vote.is_none() && !region.recovered, ", "),
                     span(self.rules.silence()),
@@ -206,7 +208,7 @@ impl MonitorState {
             Decided::Closed(Resolution::Forced) => (
                 match down {
                     0 => "resolved manually".to_owned(),
-                    _ => format!("resolved manually with {down} of {all} still voting down"),
+                    _ => format!("resolved manually with {down} of {assigned} still voting down"),
                 },
                 "the incident would have stayed open until every affected region voted up"
                     .to_owned(),
@@ -239,7 +241,7 @@ impl MonitorState {
         )
     }
 
-    /// What had to be missing for the quorum not to be met.
+    /// Describes how many fewer down votes would have missed the quorum.
     fn without_down(&self) -> String {
         let confirmed = self
             .regions
@@ -273,11 +275,11 @@ impl MonitorState {
         format!("with {}", counted(spare + 1, "fewer up vote"))
     }
 
-    fn lasting(&self, places: &[usize]) -> (String, String) {
+    fn lasting(&self, indexes: &[usize]) -> (String, String) {
         let after = span(self.rules.regional_after.unwrap_or_default());
-        let regions: Vec<&str> = places
+        let regions: Vec<&str> = indexes
             .iter()
-            .map(|&place| self.regions[place].name.as_str())
+            .map(|&index| self.regions[index].name.as_str())
             .collect();
         let regions = regions.join(", ");
         let quorum = self.rules.quorum;
@@ -298,10 +300,10 @@ impl MonitorState {
         )
     }
 
-    pub(super) fn names(&self, holds: impl Fn(&RegionState) -> bool, between: &str) -> String {
+    pub(super) fn names(&self, holds: impl Fn(&RegionState) -> bool, separator: &str) -> String {
         let regions = self.regions.iter().filter(|region| holds(region));
         let names: Vec<&str> = regions.map(|region| region.name.as_str()).collect();
-        names.join(between)
+        names.join(separator)
     }
 }
 
@@ -332,7 +334,7 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
     }
 }
 
-/// A span as people write it, to the second.
+/// Formats a duration, truncated to seconds.
 fn span(span: Duration) -> String {
     crate::duration::format(Duration::from_secs(span.as_secs()))
 }

@@ -1,8 +1,9 @@
-//! Flapping: after three openings or changes of scope within an hour, an incident ends or narrows only once the
-//! condition for it has held for `flap_hold`. Beginnings never wait.
+//! Flap detection. After three openings or scope changes within an hour, an incident is resolved or
+//! narrowed only once the condition has held for `flap_hold`. Opening is never delayed.
 //!
-//! Meanwhile the incident notes when the monitor was up, so that downtime counts Down alone. Going down again counts
-//! as the opening that it would have been: a monitor that keeps flapping keeps its one incident.
+//! During the hold, the incident records when the monitor was up, so that this time is not
+//! downtime. A relapse counts as another opening, so a monitor that keeps flapping keeps a single
+//! incident.
 
 use std::time::Duration;
 
@@ -14,14 +15,15 @@ use crate::time::Time;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// What is stored of a monitor's flapping.
+/// A monitor's stored flapping state.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Flapping {
-    /// The last few openings and changes of scope, the oldest first.
+    /// The times of the latest openings and scope changes, oldest first.
     pub changes: Vec<Time>,
-    /// When people were last told that it flaps.
+    /// The time of the last flapping notification.
     pub told_at: Option<Time>,
-    /// Since when the end of the open incident waits. A Down vote takes it back; a restart does not.
+    /// When the hold on the open incident's resolution began. A Down vote clears it; a restart does
+    /// not.
     pub held_since: Option<Time>,
 }
 
@@ -41,7 +43,7 @@ impl MonitorState {
         self.is_in_maintenance = is_in_maintenance;
     }
 
-    /// Counts an opening or a change of scope, unless it is planned.
+    /// Counts an opening or a scope change, except during maintenance.
     pub(super) fn count_change(&mut self, now: Time) {
         if self.is_in_maintenance {
             return;
@@ -71,13 +73,13 @@ impl MonitorState {
         }
     }
 
-    /// When the end that waits is due.
+    /// When the hold on the resolution expires.
     pub(super) fn held_until(&self) -> Option<Time> {
         let since = self.durable.flapping.held_since?;
         Some(since + self.flap_hold(since))
     }
 
-    /// The open incident could end: whether it has to wait.
+    /// Starts the hold if the monitor is flapping, and returns whether the resolution must wait.
     pub(super) fn hold_end(
         &mut self,
         up_since: Time,
@@ -92,7 +94,8 @@ impl MonitorState {
         self.held_until().is_some_and(|until| now < until)
     }
 
-    /// The monitor is up, and its incident stays as it is. People hear why, once an hour at most.
+    /// Records that the monitor is up while its incident is held open. Notifies at most once an
+    /// hour.
     pub(super) fn note_up(&mut self, since: Time, now: Time, effects: &mut Vec<Effect>) {
         let open = self.durable.incidents.open.as_mut();
         let Some(incident) = open.filter(|open| !open.up_spans.is_up()) else {
@@ -120,20 +123,21 @@ impl MonitorState {
         }
     }
 
-    /// When to say that it went down again and stayed so: "up for now" must not be the last word on an outage.
+    /// When to notify of a sustained relapse, so that "up for now" is not the last notification of
+    /// an outage.
     pub(super) fn relapse_due_at(&self) -> Option<Time> {
         let flapping = &self.durable.flapping;
-        let (told_at, &counted_at) = flapping.told_at.zip(flapping.changes.last())?;
+        let (notified_at, &counted_at) = flapping.told_at.zip(flapping.changes.last())?;
         // A relapse during maintenance is not counted.
         let down_at = counted_at.max(self.incident()?.failing_since());
-        let last_word = self
+        let last_transition = self
             .incident()?
             .transitions
             .iter()
             .rfind(|it| it.by.is_none())?;
-        let is_untold = last_word.kind == TransitionKind::Flapping && told_at < down_at;
-        (is_untold && self.is_known_down())
-            .then(|| (told_at + HOUR).max(down_at + self.rules.constants.flap_hold))
+        let is_unreported = last_transition.kind == TransitionKind::Flapping && notified_at < down_at;
+        (is_unreported && self.is_known_down())
+            .then(|| (notified_at + HOUR).max(down_at + self.rules.constants.flap_hold))
     }
 
     fn tell_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
@@ -185,7 +189,8 @@ impl MonitorState {
         self.incident().is_some_and(|open| open.up_spans.is_up())
     }
 
-    /// Whether a global incident is open, and not for flapping alone: a failed check is no news then.
+    /// Whether a global incident is open and not merely held by flapping, so that failed checks are
+    /// expected.
     pub(super) fn is_known_down(&self) -> bool {
         self.scope() == Some(Scope::Global) && !self.is_up_in_between()
     }

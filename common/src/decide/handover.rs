@@ -33,8 +33,8 @@ impl MonitorState {
     }
 
     /// Starts an agent that joins during an incident from its region's Down vote, so that it needs
-    /// `successes` results to vote Up, and only one failure to keep the region Down. Call this before
-    /// the voter absorbs its result.
+    /// `successes` results to vote Up, and only one failure to keep the region Down. Call this
+    /// before the voter records its result.
     pub(super) fn inherit_down_vote(&mut self, at: usize, is_down: bool) {
         let required = match is_down {
             true => self.rules.failures,
@@ -44,7 +44,7 @@ impl MonitorState {
         if voter.vote.is_some() || required == 1 || self.durable.incidents.open.is_none() {
             return;
         }
-        let region = voter.region_index().map(|place| &self.regions[place]);
+        let region = voter.region_index().map(|index| &self.regions[index]);
         if let Some(region) = region.filter(|region| region.sees == Some(Vote::Down)) {
             voter.vote = Some(Vote::Down);
             voter.down_since = region.down_since;

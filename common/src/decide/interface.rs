@@ -1,4 +1,4 @@
-//! What goes into a monitor's state, what comes out of it, and what lasts.
+//! The inputs, effects and durable state of a monitor's state machine.
 
 use std::time::Duration;
 
@@ -14,38 +14,33 @@ use crate::time::Time;
 use crate::vote::SummaryEntry;
 use crate::warning::{Warned, Warning};
 
-/// What happened.
+/// An event for a monitor's state machine.
 #[derive(Clone, Debug)]
 pub enum Input<'a> {
-    /// A live result, already stored; duplicates and old ones are ignored here.
+    /// A live result that is already stored. Duplicate and outdated results are ignored.
     Result(&'a CheckResult),
-    /// What an agent's vote summary says about this monitor.
+    /// This monitor's entry in an agent's vote summary.
     Summary {
-        /// Whose summary.
         agent: AgentId,
-        /// What it says.
         entry: SummaryEntry,
     },
-    /// An agent's status to this monitor changed.
+    /// An agent's connection or assignment to this monitor changed.
     Agent {
-        /// Which agent.
         agent: AgentId,
-        /// Where it votes.
         region: Region,
-        /// How it stands now.
         status: AgentStatus,
     },
-    /// A result from before a start. Nothing is decided until [`Self::Replayed`].
+    /// A stored result that is replayed at startup. Nothing is decided until [`Self::Replayed`].
     Replay(&'a CheckResult),
-    /// The last [`Self::Replay`] has come: decide on them.
+    /// Follows the last [`Self::Replay`], and triggers the evaluation.
     Replayed,
-    /// These regions are quarantined now, and no others.
+    /// The complete set of quarantined regions.
     Quarantined(&'a [Region]),
     /// The monitor was saved: its specification, pause or labels may have changed.
     Saved(&'a Monitor),
-    /// The monitor is being removed; closes what is open.
+    /// The monitor is being removed, which closes its open incident.
     Removed,
-    /// The person of this name does something to the open incident.
+    /// A user's name and their action on the open incident.
     Action(String, ActionKind),
     /// Requests checks from all agents, unless a verification has started at this time or later.
     /// [`super::MonitorState::verified_at`] advances once their results have been evaluated.
@@ -54,78 +49,74 @@ pub enum Input<'a> {
     Tick,
 }
 
-/// How an agent stands to a monitor.
+/// An agent's assignment and connection status for one monitor.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AgentStatus {
     /// Assigned, with a session.
     Connected,
-    /// Assigned, without a session since then.
+    /// Assigned, but disconnected since this time.
     Lost(Time),
-    /// No longer assigned; counts until its successor's first vote.
+    /// No longer assigned. Its vote counts until its successor's first vote.
     Unassigned,
-    /// Revoked: counts no more, from now on.
+    /// The agent was revoked. Its vote stops counting immediately.
     Revoked,
 }
 
-/// What must follow.
+/// A side effect for the caller to perform.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Ask an agent for checks outside its slots. The fleet's budgets may refuse.
+    /// Request unscheduled checks from an agent, subject to the confirmation check budgets.
     CheckNow(CheckNow),
-    /// The open incident changed by its last transition: commit it, tell who must be told.
-    /// It is carried as it was right after that transition; a later one of the same input is not
-    /// in it, nor whom the earlier one told.
+    /// Commit the incident and send the notifications for its last transition. This is a copy from
+    /// right after that transition. If one input causes several, it includes neither the later ones
+    /// nor the channels notified of earlier ones.
     Transition(Box<Incident>),
-    /// The status changed; for pages, events and metrics. A change to Unknown is not said in the
-    /// first 90 s, so `from` is what was said last.
+    /// A status change, for pages, events and metrics. Changes to Unknown are suppressed for 90 s
+    /// after startup, so `from` is the last published status.
     Status {
-        /// Before.
         from: Status,
-        /// After.
         to: Status,
     },
-    /// People are to hear of something that is no outage yet: tell who must be told, and commit it with
-    /// what [`super::MonitorState::durable`] returns.
+    /// Send a warning, and commit it together with [`super::MonitorState::durable`].
     Warning(Box<Warning>),
-    /// What [`super::MonitorState::durable`] returns changed without a transition: commit it.
+    /// Commit [`super::MonitorState::durable`], which changed without a transition.
     Save,
 }
 
-/// A request for checks outside the slots.
+/// A request for unscheduled checks.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CheckNow {
-    /// The agent asked.
     pub agent: AgentId,
-    /// Tells the answers apart; unique per monitor and round.
+    /// Matches results to the request. Unique per monitor and confirmation round.
     pub nonce: u64,
-    /// How many runs.
+    /// The number of checks.
     pub count: u32,
-    /// Time between two starts.
+    /// The time between the starts of consecutive checks.
     pub spacing: Duration,
-    /// Time from now to the first start.
+    /// The delay before the first check.
     pub delay: Duration,
 }
 
-/// What lasts beyond a restart, beside the monitor itself. Votes do not: agents bring them back.
+/// The decision state that survives a restart. Votes are not stored, because agents resend them.
 pub type Durable = DurableOf<Incident>;
 
 /// A [`Durable`] that holds its open incident as `I`, which is `Incident` or `Box<Incident>`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DurableOf<I> {
-    /// The open incident, and what is left of those before it.
+    /// The open incident, and the bookkeeping for earlier ones.
     pub incidents: IncidentLogOf<I>,
-    /// Closed by hand while Down: none opens until it was not Down once.
+    /// Set by a manual resolution while Down. No incident opens until the monitor leaves that
+    /// state.
     pub muted_until_not_down: bool,
-    /// Named regions of the open incident that have voted Up since their last Down; sorted.
+    /// The open incident's affected regions that have voted Up since their last Down, sorted.
     pub recovered: Vec<Region>,
-    /// The status that was said last, so that a start changes neither it nor its time.
+    /// The last published status, so that a restart changes neither the status nor its start time.
     pub said: Option<Said>,
-    /// Regions whose failing was closed by hand with a regional incident; sorted. None opens a
-    /// regional incident again until it voted Up once. A global one opens all the same.
+    /// The regions that were failing at a manual resolution, sorted. Each must vote Up before it
+    /// can open another regional incident. Global incidents are unaffected.
     pub muted_regions: Vec<Region>,
-    /// What people were warned of.
+    /// The warnings already sent.
     pub warned: Warned,
-    /// How often it changed of late.
     pub flapping: Flapping,
     /// The outage that waits for `down_after`.
     #[doc(hidden)]
@@ -166,12 +157,10 @@ impl<I> DurableOf<I> {
     }
 }
 
-/// A status and since when it holds.
+/// A published status and the time at which it began.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Said {
-    /// Which.
     pub status: Status,
-    /// Since when.
     pub since: Time,
 }
 

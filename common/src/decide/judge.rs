@@ -1,5 +1,5 @@
-//! Judge: after each input, counts all votes anew, takes every step that the rules allow, says
-//! what the monitor is now, and finds when to look again.
+//! Evaluates a monitor after each input: recounts the votes, applies all possible incident
+//! transitions, publishes the status and schedules the next evaluation.
 
 use super::region::{RegionState, tally};
 use super::voter::Vote;
@@ -52,14 +52,14 @@ impl MonitorState {
         self.count = tally(regions, voters, &self.rules, decisive_from, now);
     }
 
-    /// What outlives the votes themselves.
+    /// Updates the state that outlasts the current votes.
     fn remember(&mut self, now: Time) {
         for region in &mut self.regions {
             region.silent_since = match region.vote {
                 Some(_) => None,
                 None => region.silent_since.or(Some(now)),
             };
-            // That a quarantined region reached the target is still worth knowing.
+            // A passed check counts as a recovery even in a quarantined region.
             let sees_up = region.sees == Some(Vote::Up) && region.live;
             region.recovered = sees_up || (region.recovered && !region.is_down());
         }
@@ -70,7 +70,8 @@ impl MonitorState {
         self.unmute(now);
     }
 
-    /// Which named regions have voted Up since their last Down is known after a start too.
+    /// Stores which affected regions have voted Up since their last Down, so that this survives a
+    /// restart.
     fn remember_recovered(&mut self) {
         let Some(incident) = &self.durable.incidents.open else {
             return;
@@ -91,13 +92,13 @@ impl MonitorState {
         }
     }
 
-    /// Whether enough regions are heard, and too few of them vote Down for a global incident.
+    /// Whether enough regions are reporting, and too few vote Down for a global incident.
     pub(super) fn is_not_down(&self) -> bool {
         let quorum = self.rules.quorum;
         quorum.is_heard(self.count.heard()) && !quorum.is_met(self.count.down)
     }
 
-    /// What was closed by hand may open again once it was not Down.
+    /// Lifts the mute from a manual resolution once the monitor or region is no longer Down.
     fn unmute(&mut self, now: Time) {
         let is_certain = !self.awaits_agents(now) || self.rules.quorum.is_refuted(self.count.up);
         if self.durable.muted_until_not_down && self.is_not_down() && is_certain {
@@ -107,16 +108,16 @@ impl MonitorState {
         if !self.durable.muted_regions.is_empty() {
             let muted = self.durable.muted_regions.len();
             let regions = &self.regions;
-            let still = |name: &crate::name::Region| {
+            let is_still_failing = |name: &crate::name::Region| {
                 let region = regions.iter().find(|region| region.name == *name);
                 region.is_some_and(|region| !region.is_live_up())
             };
-            self.durable.muted_regions.retain(still);
+            self.durable.muted_regions.retain(is_still_failing);
             self.unsaved |= self.durable.muted_regions.len() != muted;
         }
     }
 
-    /// The status that the verdict amounts to, said where it changed.
+    /// Derives the status from the votes, and publishes it if it has changed.
     fn settle(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let quorum = self.rules.quorum;
         let status = match self.activity {
@@ -130,20 +131,21 @@ impl MonitorState {
         if status != Status::Unknown {
             self.votes_reset_at = None;
         }
-        let said = self.durable.said;
+        let published = self.durable.said;
         if status != self.status {
             self.status = status;
-            // After a start a monitor is Unknown for a moment, which nobody was told.
-            let mut known = said.into_iter().chain(self.before_start);
-            let goes_on = known.find(|said| said.status == status);
-            self.since = goes_on.map_or(now, |said| said.since);
+            // The brief, unpublished Unknown after a restart must not reset the status's start
+            // time.
+            let mut known = published.into_iter().chain(self.before_start);
+            let continued = known.find(|published| published.status == status);
+            self.since = continued.map_or(now, |published| published.since);
             if status != Status::Unknown {
                 self.before_start = None;
             }
         }
-        // Unknown right after a start says only that agents are still coming back.
-        let held_back = status == Status::Unknown && self.is_starting(now);
-        if self.last_said() != Some(status) && !held_back {
+        // Right after startup, Unknown only means that agents are still reconnecting.
+        let is_suppressed = status == Status::Unknown && self.is_starting(now);
+        if self.last_said() != Some(status) && !is_suppressed {
             effects.push(Effect::Status {
                 from: self.last_said().unwrap_or(Status::Unknown),
                 to: status,
@@ -154,12 +156,11 @@ impl MonitorState {
         }
     }
 
-    /// The status that was said last.
     pub(super) fn last_said(&self) -> Option<Status> {
-        self.durable.said.map(|said| said.status)
+        self.durable.said.map(|published| published.status)
     }
 
-    /// Whether agents may still be coming back after a start.
+    /// Whether the warm-up period, in which agents reconnect, is still running.
     pub(super) fn is_starting(&self, now: Time) -> bool {
         now < self.born + WARM_UP
     }
@@ -170,7 +171,7 @@ impl MonitorState {
     }
 
     fn is_steady(&self) -> bool {
-        // An Up result may be what outvotes one of them.
+        // An Up result can outvote a failing region.
         let failing = self
             .regions
             .iter()
@@ -185,7 +186,7 @@ impl MonitorState {
             && self.voters.iter().all(|voter| voter.assigned)
     }
 
-    /// The next time at which something changes by itself.
+    /// The earliest timer deadline after `now`.
     pub(super) fn next_due(&self, now: Time) -> Time {
         if self.activity != Activity::Active {
             return Time::FAR_FUTURE;
@@ -200,7 +201,7 @@ impl MonitorState {
             .iter()
             .chain(&self.recovery)
             .map(|round| round.ends);
-        let lasting = (0..self.regions.len()).filter_map(|place| self.lasts_from(place));
+        let lasting = (0..self.regions.len()).filter_map(|index| self.lasts_from(index));
         let narrows = self
             .refuted_since
             .map(|since| since + self.rules.constants.narrow_after);
@@ -209,9 +210,9 @@ impl MonitorState {
             .map(|since| since + self.flap_hold(since));
         let regional = self.scope() == Some(Scope::Regional);
         let silent = self.regions.iter().filter(|_| regional);
-        let given_up = silent.filter_map(|region| self.given_up_at(region));
-        let unsaid = (self.last_said() != Some(self.status)).then(|| self.born + WARM_UP);
-        let all = stale.chain(rounds).chain(lasting).chain(given_up);
+        let silence_deadlines = silent.filter_map(|region| self.given_up_at(region));
+        let warm_up_end = (self.last_said() != Some(self.status)).then(|| self.born + WARM_UP);
+        let all = stale.chain(rounds).chain(lasting).chain(silence_deadlines);
         all.chain(narrows)
             .chain(narrows_held)
             .chain(self.held_until())
@@ -220,7 +221,7 @@ impl MonitorState {
             .chain(self.degraded_clears_at())
             .chain(self.next_deadline_checks())
             .chain(self.missing_votes_due_at())
-            .chain(unsaid)
+            .chain(warm_up_end)
             .filter(|&at| at > now)
             .min()
             .unwrap_or(Time::FAR_FUTURE)

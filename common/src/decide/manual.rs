@@ -1,10 +1,10 @@
 //! Manual actions: checks, and acknowledging, commenting on and resolving an open incident.
 //!
-//! Closing is refused while any region votes Down, since the incident would come back at once, or
-//! worse, would not. Forced, it closes and stays closed, also while nobody is heard: no incident
-//! opens until the monitor was not Down once. A forced end of a *regional* incident keeps only
-//! those regions from opening another one, each until it voted Up: that one region fails is known,
-//! that the quorum fails would be news.
+//! Resolving is rejected while any region votes Down, because the incident would either reopen
+//! immediately or leave the outage hidden. After a forced resolution, no incident opens until the
+//! monitor has left the Down state, and missing votes do not count as leaving it. Forcing a
+//! *regional* incident mutes only its regions, each until it votes Up, so a global incident can
+//! still open.
 
 use std::time::Duration;
 
@@ -79,20 +79,20 @@ impl MonitorState {
                 assigned: self.rules.quorum.assigned(),
             });
         }
-        // Also where nobody is heard: what fails then is not over because nobody looked.
+        // Also mute if no region is reporting: missing results are not a recovery.
         if force && !self.all_up() {
             let named = |region: &_| incident.named.binary_search(region).is_ok();
-            let unwell = self
+            let unrecovered = self
                 .regions
                 .iter()
                 .filter(|region| region.is_down() || (named(&region.name) && !region.recovered));
-            self.durable.muted_regions = unwell.map(|region| region.name.clone()).collect();
+            self.durable.muted_regions = unrecovered.map(|region| region.name.clone()).collect();
             self.durable.muted_until_not_down =
                 incident.scope == Scope::Global && !self.is_not_down();
         }
         // Resolving during the flap hold only skips the wait: the monitor has recovered.
-        let is_well = self.all_up() && self.named_all(|region| region.recovered);
-        let (resolution, ended_at) = match is_well {
+        let has_recovered = self.all_up() && self.named_all(|region| region.recovered);
+        let (resolution, ended_at) = match has_recovered {
             true => (Resolution::Recovered, self.up_since(now)),
             false => (Resolution::Forced, now),
         };

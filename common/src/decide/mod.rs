@@ -1,22 +1,22 @@
-//! The heart: from results to incidents, one monitor at a time.
+//! The state machine that turns one monitor's check results into incidents.
 //!
-//! [`MonitorState::on`] takes what happened and the time, and returns what must follow. It does
-//! no I/O and knows no clock. The caller stores results before they come in, commits what must
-//! last before anything leaves, and hands the rest over.
+//! [`MonitorState::on`] takes an input and the current time, and produces effects. It performs no
+//! I/O and reads no clock. The caller stores results before passing them in, and commits the
+//! durable state before sending notifications.
 //!
 //! # How a result becomes an incident
 //! ```text
 //! result ──► voter ──────► region ─────────► count ────► scope ──► transition + evidence
-//!            an agent's    a region's vote,  D, U,       opens, widens,
-//!            run, vote     live? confirmed?  heard       narrows, resolves
-//!               └──► rounds: who else is asked, at once
+//!            an agent's    a region's vote,  down and    opens, widens,
+//!            streak, vote  live? confirmed?  up votes    narrows, resolves
+//!                 └──► rounds: immediate confirmation checks
 //! ```
-//! The inputs each have a file: results here, `summary`, `replay`, `saved`, `manual`. After each,
-//! `judge` counts all votes anew and takes every step that the rules allow. Nothing is decided by
-//! the order of timers and inputs: what was due is judged before the next input is looked at.
+//! Results are handled here, and other inputs in `summary`, `replay`, `saved` and `manual`. After
+//! each input, `evaluate` recounts the votes and applies all possible transitions. Due timers fire
+//! before an input is processed, so the order of timers and inputs never affects a decision.
 //!
-//! # What this module does not do
-//! It does not store results, keep budgets, decide who is told, or look at more than one monitor.
+//! Storing results, check budgets, notification routing and decisions that span several monitors
+//! are handled elsewhere.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,7 @@ use rules::Rules;
 use verification::Verification;
 use voter::{Vote, Voter};
 
-/// One monitor's votes, round and open incident.
+/// One monitor's votes, confirmation round and open incident.
 #[derive(Clone, Debug)]
 pub struct MonitorState {
     id: MonitorId,
@@ -89,7 +89,7 @@ pub struct MonitorState {
     facts: Facts,
     rules: Rules,
     activity: Activity,
-    /// Of each assigned region, in the order of the specification.
+    /// The assigned regions, in the order of the specification.
     regions: Vec<RegionState>,
     voters: Vec<Voter>,
     quarantined: Box<[Region]>,
@@ -99,45 +99,45 @@ pub struct MonitorState {
     count: Count,
     /// Most monitors have no open incident, so it is boxed.
     durable: DurableOf<Box<Incident>>,
-    /// What started up to here was decided on before the start; applied again, it changes nothing.
+    /// Results that started up to this time were evaluated before the restart, and are ignored.
     settled: Time,
     is_replaying: bool,
     is_in_maintenance: bool,
-    /// What is durable changed without a transition.
+    /// Whether the durable state has changed without a transition.
     unsaved: bool,
     reason_changes: current::ReasonChanges,
     pending_change: Option<Box<snapshot::PendingChange>>,
     round: Option<Box<Round>>,
     recovery: Option<Box<Round>>,
     verification: Option<Box<Verification>>,
-    /// When a start or an edit discarded the votes, until there is a verdict again.
+    /// When a restart or an edit discarded the votes. Cleared by the next verdict.
     votes_reset_at: Option<Time>,
-    /// Makes nonces differ.
+    /// Makes nonces unique.
     asks: u64,
-    /// When the regions that vote Down were last asked for the sake of a long interval.
+    /// When checks were last requested from the Down regions because the interval is long.
     asked_down: Time,
-    /// Since when the open global incident has been refuted without a break.
+    /// Since when the open global incident has been continuously refuted.
     refuted_since: Option<Time>,
     failing_since: Option<Time>,
     status: Status,
     since: Time,
-    /// What held before the start, until the first verdict since.
+    /// The status before the restart. Cleared by the first verdict.
     before_start: Option<Said>,
     born: Time,
-    /// Whether it existed before the start, in which case its agents have yet to reconnect.
+    /// Whether the monitor existed before the restart, so that its agents have yet to reconnect.
     was_stored: bool,
     /// Whether the votes that were missing after the start have been requested.
     has_requested_votes: bool,
     wake: Time,
     /// Whether an Up result of a region that votes Up changes nothing.
     steady: bool,
-    /// Since when answers are fast again while people think that they are slow.
+    /// When response times returned to normal, while a degraded warning is still active.
     fast_since: Option<Time>,
     /// The start of the latest conclusive check. Unlike votes, it outlasts a pause or an edit.
     last_checked_at: Option<Time>,
 }
 
-/// Whether a monitor's results are wanted.
+/// Whether a monitor's results are evaluated.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Activity {
     Active,
@@ -145,21 +145,21 @@ enum Activity {
     Removed,
 }
 
-/// A result that claims to start later than this from now is not counted: a clock is off.
+/// A result that starts further in the future than this indicates clock skew, and is ignored.
 const FUTURE_MAX: Duration = Duration::from_secs(10);
-/// Unknown is not announced so soon after a start: agents are still coming back.
+/// How long the Unknown status is suppressed after startup, while agents reconnect.
 const WARM_UP: Duration = Duration::from_secs(90);
-/// Steps that one input may cause: open, widen, narrow, resolve, and one that finds nothing more.
+/// The steps that one input can cause: open, widen, narrow, resolve, and a final no-op.
 const STEPS_MAX: usize = 5;
 
 impl MonitorState {
-    /// Starts from what was stored. Nothing was heard yet: `Unknown(no votes yet)`.
+    /// Restores the stored state. An active monitor is `Unknown` until votes arrive.
     #[must_use]
     pub fn new(monitor: &Monitor, durable: Durable, epoch: Epoch, now: Time) -> Self {
         Self::with_constants(monitor, durable, epoch, Arc::default(), now)
     }
 
-    /// The same, with other constants than the default.
+    /// Like `new`, with custom constants.
     #[must_use]
     pub fn with_constants(
         monitor: &Monitor,
@@ -172,7 +172,7 @@ impl MonitorState {
             true => Status::Paused,
             false => Status::Unknown,
         };
-        let known = durable.said.filter(|said| said.status == status);
+        let known = durable.said.filter(|published| published.status == status);
         let mut state = Self {
             id: monitor.id,
             epoch,
@@ -188,7 +188,7 @@ impl MonitorState {
             declining: Box::default(),
             outvoted: Vec::new(),
             count: Count::default(),
-            // A clock that was set back since cannot make it later than now.
+            // The clock may have been set back.
             settled: settled(&durable).min(now),
             before_start: durable.said,
             was_stored: durable.said.is_some(),
@@ -209,7 +209,7 @@ impl MonitorState {
             refuted_since: None,
             failing_since: None,
             status,
-            since: known.map_or(now, |said| said.since),
+            since: known.map_or(now, |published| published.since),
             born: now,
             wake: now,
             steady: false,
@@ -243,11 +243,11 @@ impl MonitorState {
         state
     }
 
-    /// Takes what happened; what must follow is pushed on `effects`. Agents must have been made known
-    /// by [`Input::Agent`] before their results count.
+    /// Applies an input and appends the resulting effects. An agent's results count only after it
+    /// has been registered with [`Input::Agent`].
     ///
     /// # Errors
-    /// An action is refused; nothing changed.
+    /// A manual action is rejected, and has no effect.
     pub fn on(
         &mut self,
         input: Input<'_>,
@@ -257,7 +257,7 @@ impl MonitorState {
         if now >= self.wake {
             self.judge(now, effects);
         }
-        let mut answer = Ok(());
+        let mut outcome = Ok(());
         match input {
             Input::Result(result) => {
                 if let Some(verification) = &mut self.verification {
@@ -279,17 +279,17 @@ impl MonitorState {
             }
             Input::Saved(monitor) => self.saved(monitor, now, effects),
             Input::Removed => self.removed(now, effects),
-            Input::Action(by, action) => answer = self.act(by, action, now, effects),
+            Input::Action(by, action) => outcome = self.act(by, action, now, effects),
             Input::Verify(since) => self.request_verification(since),
             Input::Tick => {}
         }
         self.advance_verification(now, effects);
-        answer
+        outcome
     }
 
-    /// When the next timer is due; [`Input::Tick`] wanted then, or with any later input.
-    /// It is cheap enough to call after each input. What renews a vote does not move it:
-    /// a tick may find nothing due and then moves it outwards.
+    /// When to send the next [`Input::Tick`]; any other input fires due timers too. Cheap enough to
+    /// call after each input. Renewing a vote does not update this time, so a tick may only
+    /// postpone it.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         let verification = self.verification.as_ref().and_then(|it| it.next_wake());
@@ -303,21 +303,21 @@ impl MonitorState {
         self.durable.incidents.open.as_deref()
     }
 
-    /// When the incident before the open one ended, or the last one.
+    /// When the last resolved incident ended.
     #[must_use]
     pub const fn last_ended_at(&self) -> Option<Time> {
         self.durable.incidents.last_ended_at
     }
 
-    /// Takes over what the caller added to the last [`Effect::Transition`] before it committed it:
-    /// which channels were told, and why a region has no agent for the monitor.
+    /// Merges what the caller added to the last [`Effect::Transition`] before committing it: the
+    /// notified channels, and why a region has no agent for the monitor.
     pub fn complete(&mut self, committed: &Incident) {
         self.durable.incidents.complete(committed);
     }
 
-    /// The wall clock was set forward by so many milliseconds (back, where negative): all that is
-    /// held goes with it, so that a step ages and renews no vote and fires nothing early. The open
-    /// incident keeps the times that people were told.
+    /// Shifts all timestamps after a wall clock step (negative if backward), so that the step
+    /// neither ages nor renews votes, and fires no timer early. The open incident keeps its
+    /// published times.
     pub fn clock_set(&mut self, by_millis: i64) {
         for voter in &mut self.voters {
             voter.clock_set(by_millis);
@@ -366,18 +366,18 @@ impl MonitorState {
         if let Some(slow) = &mut self.durable.warned.degraded {
             slow.since = slow.since.moved(by_millis);
         }
-        for said in self.before_start.iter_mut().chain(&mut self.durable.said) {
-            said.since = said.since.moved(by_millis);
+        for published in self.before_start.iter_mut().chain(&mut self.durable.said) {
+            published.since = published.since.moved(by_millis);
         }
     }
 
-    /// What must last.
+    /// The state to persist.
     #[must_use]
     pub fn durable(&self) -> Durable {
         self.durable.clone().map_incident(|boxed| *boxed)
     }
 
-    /// How it stands, for people.
+    /// The monitor's current state, for display.
     #[must_use]
     pub fn view(&self, now: Time) -> View {
         self.view_at(now)
@@ -389,7 +389,7 @@ impl MonitorState {
             && result.meaning == self.rules.meaning
             && started > self.settled
             && started <= now + FUTURE_MAX;
-        let Some(at) = self.voter_of(result.agent).filter(|_| usable) else {
+        let Some(index) = self.voter_of(result.agent).filter(|_| usable) else {
             return;
         };
         let window = self.rules.window();
@@ -399,16 +399,16 @@ impl MonitorState {
             .as_ref()
             .filter(|_| now < started + window)
         {
-            self.expiry_seen(at, expiry, now, effects);
+            self.expiry_seen(index, expiry, now, effects);
         }
         if result.outcome.is_conclusive() {
             self.last_checked_at = self.last_checked_at.max(Some(started));
         }
         let up = result.outcome == Outcome::Up;
-        if self.steady && up && self.voters[at].renew(result, now, window) {
+        if self.steady && up && self.voters[index].renew(result, now, window) {
             return;
         }
-        let voter = &mut self.voters[at];
+        let voter = &mut self.voters[index];
         let newer = voter
             .streak
             .as_ref()
@@ -417,7 +417,8 @@ impl MonitorState {
             return;
         }
         if let Outcome::Inconclusive(reason) = &result.outcome {
-            // That an agent is overloaded does not say that it sees again.
+            // Another inconclusive result, such as an overload, does not show that a blind agent
+            // has regained connectivity.
             if !voter.is_blind() {
                 let declined = voter.declines();
                 voter.inconclusive = Some(Box::new(reason.clone()));
@@ -428,26 +429,25 @@ impl MonitorState {
             return;
         }
         let was_down = voter.is_failing(now, window);
-        self.inherit_down_vote(at, result.outcome.is_down());
-        let voter = &mut self.voters[at];
+        self.inherit_down_vote(index, result.outcome.is_down());
+        let voter = &mut self.voters[index];
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);
         voter.absorb(result, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
-        self.share_trace(at);
-        let at = self.retire_predecessor(at);
+        self.share_trace(index);
+        let index = self.retire_predecessor(index);
         if result.outcome.is_down() && !was_down && !self.is_known_down() {
-            self.suspect(at, started, Some(result.run), now, effects);
+            self.suspect(index, started, Some(result.run), now, effects);
         }
         if turns_up && self.awaits_recovery() {
-            self.recover(at, Some(result.run), now, effects);
+            self.recover(index, Some(result.run), now, effects);
         }
         self.judge(now, effects);
     }
 
-    /// An agent no longer assigned stops counting at its successor's first vote.
-    /// Returns where the successor is then.
+    /// Drops an unassigned agent once its successor has voted. Returns the successor's new index.
     fn retire_predecessor(&mut self, successor: usize) -> usize {
         let agent = self.voters[successor].agent;
         let has_vote = self.voters[successor].vote.is_some();
@@ -460,11 +460,11 @@ impl MonitorState {
     }
 
     /// Regions usually see the same server, so equal traces share one allocation.
-    fn share_trace(&mut self, at: usize) {
-        let own = self.voters[at].trace();
-        let mut others = self.voters.iter().enumerate().filter(|(n, _)| *n != at);
+    fn share_trace(&mut self, index: usize) {
+        let own = self.voters[index].trace();
+        let mut others = self.voters.iter().enumerate().filter(|(n, _)| *n != index);
         let equal = others.find_map(|(_, other)| other.trace().filter(|it| Some(*it) == own));
-        if let (Some(equal), Some(streak)) = (equal.cloned(), &mut self.voters[at].streak) {
+        if let (Some(equal), Some(streak)) = (equal.cloned(), &mut self.voters[index].streak) {
             streak.trace = Some(equal);
         }
     }
@@ -479,37 +479,37 @@ impl MonitorState {
     ) {
         let known = self
             .voter_of(agent)
-            .filter(|&at| self.voters[at].region == region);
+            .filter(|&index| self.voters[index].region == region);
         match (status, known) {
             (AgentStatus::Connected | AgentStatus::Lost(_), _) => {
-                let at = known.unwrap_or_else(|| self.voter(agent, region, now));
-                let voter = &mut self.voters[at];
+                let index = known.unwrap_or_else(|| self.voter(agent, region, now));
+                let voter = &mut self.voters[index];
                 voter.assigned = true;
                 voter.lost = match status {
                     AgentStatus::Lost(since) => Some(since),
                     AgentStatus::Connected | AgentStatus::Unassigned | AgentStatus::Revoked => None,
                 };
-                // What it saw before the break decides nothing until it has looked again.
+                // After a reconnect, the vote cannot decide anything until a new result renews it.
                 voter.renewed &= status != AgentStatus::Connected;
                 voter.superseded &= status != AgentStatus::Connected;
-                self.ask_newcomer(at, now, effects);
+                self.ask_newcomer(index, now, effects);
                 if let Some(pending) = &mut self.durable.pending {
                     pending.retry_at = Time::EPOCH;
                 }
             }
-            (AgentStatus::Unassigned, Some(at)) => self.voters[at].assigned = false,
+            (AgentStatus::Unassigned, Some(index)) => self.voters[index].assigned = false,
             (AgentStatus::Unassigned, None) => {}
             (AgentStatus::Revoked, _) => self.voters.retain(|voter| voter.agent != agent),
         }
         self.judge(now, effects);
     }
 
-    /// A new voter, in place of one that the agent had in another region.
+    /// Adds a voter, replacing the agent's voter in another region. Returns its index.
     fn voter(&mut self, agent: AgentId, region: Region, now: Time) -> usize {
         self.voters.retain(|voter| voter.agent != agent);
         let mut voter = Voter::new(agent, region);
         voter.locate(self.regions.iter().map(|region| &region.name));
-        // After a start what was said last holds until two results in a row say otherwise.
+        // After a restart, the published status holds until two consecutive results contradict it.
         voter.degraded = self.is_starting(now) && self.last_said() == Some(Status::Degraded);
         let replaced = |other: &&Voter| {
             let claimed = self.voters.iter().any(|s| s.replaces == Some(other.agent));
@@ -526,9 +526,9 @@ impl MonitorState {
     }
 }
 
-/// Up to when results have been decided on, as far as what is durable shows: the last decision on
-/// the open incident, or the end of the one before it. Votes do not last over a restart, so an Up
-/// from before the incident would close it, and a Down of the last one open it again.
+/// The time of the last stored decision: on the open incident, or the end of the previous one.
+/// Earlier results must be ignored. Votes are not stored, so an old Up could resolve the open
+/// incident, and an old Down could reopen the previous one.
 fn settled(durable: &Durable) -> Time {
     let transitions = durable.incidents.open.iter().flat_map(|i| &i.transitions);
     let decisions = transitions.filter(|t| t.evidence.is_some()).map(|t| t.at);

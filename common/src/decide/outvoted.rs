@@ -1,4 +1,5 @@
-//! A monitor's part in [`crate::fleet::quarantine`]: which regions fail it against the others, and which abstain.
+//! The per-monitor side of [`crate::fleet::quarantine`]: finds outvoted regions, and excludes the
+//! votes of quarantined ones.
 
 use super::MonitorState;
 use super::region::RegionState;
@@ -6,17 +7,16 @@ use super::voter::Vote;
 use crate::name::Region;
 use crate::time::Time;
 
-/// A region that keeps seeing a monitor down while the others see it up.
+/// A region that keeps reporting a monitor as down while the others report it as up.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Outvoted {
-    /// Which.
     pub region: Region,
-    /// Since when it sees it down.
+    /// When the region's vote became Down.
     pub since: Time,
 }
 
 impl MonitorState {
-    /// The regions that are outvoted, quarantined ones too. Reads one field, so it may be asked after each input.
+    /// The outvoted regions, including quarantined ones. Cheap enough to call after each input.
     #[must_use]
     pub fn outvoted(&self) -> &[Outvoted] {
         &self.outvoted
@@ -28,7 +28,7 @@ impl MonitorState {
             return Vec::new();
         }
         let quorum = self.rules.quorum;
-        // With `any` nothing is ever refuted; there all the others must see it up.
+        // A quorum of `any` cannot be refuted, so it requires Up votes from all other regions.
         let needed = usize::from(quorum.refuting().min(quorum.assigned() - 1).max(1));
         let fails = |region: &&RegionState| region.sees == Some(Vote::Down) && region.repeated;
         let is_refuted = |region: &&RegionState| self.seen_up_meanwhile(region) >= needed;
@@ -41,13 +41,14 @@ impl MonitorState {
             .collect()
     }
 
-    /// Regions that saw it up while that one failed. Each outage has a region that sees it first, and one that sees it last.
+    /// Counts the regions whose checks passed while `failing` was down. The overlap matters,
+    /// because some region is always the first or last to see a real outage.
     fn seen_up_meanwhile(&self, failing: &RegionState) -> usize {
-        let saw_it_up = |&place: &usize| {
+        let saw_it_up = |&index: &usize| {
             let mut streaks = self
-                .voters_in(place)
+                .voters_in(index)
                 .filter_map(|voter| voter.streak.as_ref());
-            self.regions[place].sees == Some(Vote::Up)
+            self.regions[index].sees == Some(Vote::Up)
                 && streaks.any(|streak| {
                     !streak.is_down()
                         && streak.started > failing.down_since
@@ -57,7 +58,8 @@ impl MonitorState {
         (0..self.regions.len()).filter(saw_it_up).count()
     }
 
-    /// A quarantined region keeps its vote where the other assigned regions are too few for the quorum.
+    /// Excludes the votes of quarantined regions, unless too few regions would remain for the
+    /// quorum.
     pub(super) fn apply_quarantine(&mut self) {
         let trusted = self
             .regions

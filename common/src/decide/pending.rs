@@ -25,7 +25,7 @@ pub struct PendingOutage {
     pub started_at: Time,
     /// The start of the wait.
     pub since: Time,
-    /// `false` while it is down in all reporting regions, but these are too few.
+    /// `false` while the monitor is down in all reporting regions, but these are too few.
     pub has_quorum: bool,
     /// Whether the quorum was met at the previous count. Not stored.
     was_met: bool,
@@ -34,7 +34,7 @@ pub struct PendingOutage {
 }
 
 impl PendingOutage {
-    /// Creates one from its stored fields.
+    /// Restores a pending outage from its stored fields.
     #[must_use]
     pub const fn new(started_at: Time, since: Time, has_quorum: bool) -> Self {
         Self {
@@ -166,7 +166,7 @@ impl MonitorState {
         };
         let regions = self.regions.iter().enumerate();
         regions
-            .map(|(place, region)| u8::from(region.is_down() && self.voters_in(place).any(passed)))
+            .map(|(index, region)| u8::from(region.is_down() && self.voters_in(index).any(passed)))
             .sum()
     }
 

@@ -1,4 +1,4 @@
-//! What lists show of a monitor in addition to its status: measurements and the recent history.
+//! Computes the latest measurements and the recent history that monitor lists display.
 
 use std::time::Duration;
 

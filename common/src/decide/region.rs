@@ -1,19 +1,17 @@
-//! Regions: what each assigned region votes, how firmly, and what must be remembered of it.
+//! Combines the votes of agents into one vote per region.
 //!
-//! A region votes Down iff a strict majority of its countable agents do; otherwise, with any
-//! countable agent, Up; with none it abstains. Each firmer property asks for a strict majority of
-//! the countable agents as well, so that an agent which is always wrong adds nothing to a lost
-//! packet of its neighbour:
+//! A region votes Down if a strict majority of its counted agents do, and otherwise Up. Without
+//! counted agents, it abstains. Each property of a Down vote also requires a strict majority, so
+//! that a permanently faulty agent cannot confirm its neighbor's lost packet:
 //!
-//! | property    | of a Down vote: so many of its agents …                               |
-//! |-------------|------------------------------------------------------------------------|
-//! | `live`      | have a Down result as their newest, and not from a summary alone      |
-//! | `in_window` | … that started after the round began, and after `down_after` elapsed  |
-//! | `repeated`  | … and that started 1 s or more after the first of its run             |
-//! | `confirmed` | it is live, and repeated or another live region turned Down with it;  |
-//! |             | only a region that was known to be up has turned                      |
 //!
-//! An Up vote is `live` when it would stand even if all that rests on summaries alone were Down.
+//! - `live`: the latest result is Down, and is not just restored from a summary.
+//! - `in_window`: that result started after the confirmation round began and `down_after` elapsed.
+//! - `repeated`: that result started at least 1 s after the first of its streak.
+//! - `confirmed`: the vote is live, and either repeated, or this and another live region turned
+//!   Down at about the same time. Both must have been known to be up before.
+//!
+//! An Up vote is `live` if it would hold even if all votes restored from summaries were Down.
 
 use super::rules::Rules;
 use super::voter::{Vote, Voter};
@@ -24,9 +22,9 @@ use crate::time::Time;
 #[derive(Clone, Debug)]
 pub(super) struct RegionState {
     pub(super) name: Region,
-    /// What its agents make of it; its vote, unless it `abstains`.
+    /// The combined vote of the agents. It equals `vote` unless the region `abstains`.
     pub(super) sees: Option<Vote>,
-    /// It is quarantined, and the other regions can make the quorum.
+    /// The region is quarantined, and the others can reach the quorum.
     pub(super) abstains: bool,
     /// All of its agents decline the monitor.
     pub(super) declines: bool,
@@ -36,32 +34,34 @@ pub(super) struct RegionState {
     pub(super) confirmed: bool,
     pub(super) repeated: bool,
     pub(super) degraded: bool,
-    /// Whether it is slower than the second threshold.
+    /// Whether response times exceed the critical threshold.
     pub(super) critical: bool,
-    /// When enough of its agents voted Down; only of a Down vote.
+    /// When a majority of the agents had voted Down. Valid only for a Down vote.
     pub(super) down_since: Time,
-    /// The same, where the region was known to be up before: it may confirm another.
+    /// Like `down_since`, but only if the region was known to be up before, so that it can confirm
+    /// another.
     turned_down: Option<Time>,
-    /// When enough of its agents were in their present run; only of a live Down vote.
+    /// When a majority of the agents had begun their current streak. Valid only for a live Down
+    /// vote.
     pub(super) run_started: Time,
     /// The start of the newest result behind a live Down vote.
     pub(super) newest: Time,
-    /// Whether it has voted Up, live, since its last Down.
+    /// Whether the region has had a live Up vote since its last Down.
     pub(super) recovered: bool,
-    /// Since when it has abstained.
+    /// Since when the region has had no vote.
     pub(super) silent_since: Option<Time>,
-    /// The run for which it was asked whether it lasts.
+    /// The start of the streak for which a recheck was requested at `regional_after`.
     pub(super) asked_run: Option<Time>,
 }
 
-/// How the regions stand, in numbers.
+/// The number of regions with each type of vote.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Count {
     pub(super) down: u8,
     pub(super) up: u8,
-    /// Up votes that may close.
+    /// Up votes that can resolve an incident.
     pub(super) live_up: u8,
-    /// Confirmed Down votes that may open.
+    /// Confirmed Down votes that can open an incident.
     pub(super) deciding: u8,
     pub(super) degraded: u8,
     pub(super) critical: u8,
@@ -105,17 +105,16 @@ impl RegionState {
         }
     }
 
-    /// Whether it votes Down.
     pub(super) fn is_down(&self) -> bool {
         self.vote == Some(Vote::Down)
     }
 
-    /// Whether it votes Down and its newest results, live ones, say so.
+    /// Whether the region votes Down and its latest live results agree.
     pub(super) fn is_live_down(&self) -> bool {
         self.is_down() && self.live
     }
 
-    /// The wall clock was set forward by so much: what is held goes with it.
+    /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         for at in [
             &mut self.down_since,
@@ -133,7 +132,7 @@ impl RegionState {
         }
     }
 
-    /// Whether it votes Up in a way that may close.
+    /// Whether the region has an Up vote that can resolve an incident.
     pub(super) fn is_live_up(&self) -> bool {
         self.vote == Some(Vote::Up) && self.live
     }
@@ -148,11 +147,11 @@ pub(super) fn tally(
     now: Time,
 ) -> Count {
     let scratch = &mut Scratch::default();
-    for (place, region) in regions.iter_mut().enumerate() {
-        let here = voters
+    for (index, region) in regions.iter_mut().enumerate() {
+        let region_voters = voters
             .iter()
-            .filter(|voter| voter.region_index() == Some(place));
-        tally_one(region, here, rules, decisive_from, now, scratch);
+            .filter(|voter| voter.region_index() == Some(index));
+        tally_one(region, region_voters, rules, decisive_from, now, scratch);
     }
     confirm(regions, rules);
     let mut count = Count::default();
@@ -222,7 +221,8 @@ fn tally_one<'a>(
     region.newest = newest;
     if region.is_down() {
         region.down_since = nth(&mut scratch.down, total / 2);
-        // Agents that first saw it down come first: they made no majority that was not there.
+        // `None` sorts first, so agents that were never known to be up count as having failed
+        // earliest.
         region.turned_down = nth(&mut scratch.turned, total / 2);
     }
     if region.is_live_down() {
@@ -236,26 +236,26 @@ fn tally_one<'a>(
     }
 }
 
-/// When the majority was made: the time of its last needed member.
-fn nth<T: Copy + Ord>(times: &mut [T], place: usize) -> T {
+/// The nth earliest time, used to find when a majority was reached.
+fn nth<T: Copy + Ord>(times: &mut [T], index: usize) -> T {
     times.sort_unstable();
-    times[place]
+    times[index]
 }
 
 fn confirm(regions: &mut [RegionState], rules: &Rules) {
-    let together = rules.together();
-    for place in 0..regions.len() {
-        let region = &regions[place];
+    let max_gap = rules.together();
+    for index in 0..regions.len() {
+        let region = &regions[index];
         let with = |other: &RegionState| match (region.turned_down, other.turned_down) {
             (Some(ours), Some(theirs)) => {
                 let apart = ours.since(theirs).max(theirs.since(ours));
-                other.is_live_down() && apart <= together
+                other.is_live_down() && apart <= max_gap
             }
             (None, _) | (_, None) => false,
         };
-        let mut others = regions.iter().enumerate().filter(|&(p, _)| p != place);
+        let mut others = regions.iter().enumerate().filter(|&(p, _)| p != index);
         let confirmed =
             region.is_live_down() && (region.repeated || others.any(|(_, other)| with(other)));
-        regions[place].confirmed = confirmed;
+        regions[index].confirmed = confirmed;
     }
 }

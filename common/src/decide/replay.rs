@@ -1,7 +1,8 @@
-//! Results from before a start, which are applied again because a crash may have left them undecided.
+//! Replays stored results at startup, because a crash may have left them unevaluated.
 //!
-//! The votes from before them are missing, so judging after each would see quorums that never existed. The monitor
-//! is judged once, after the last; from then on their votes decide nothing until they are renewed.
+//! Earlier votes are missing, so evaluating after each result could find quorums that never
+//! existed. The monitor is evaluated once, after the last result. These votes then decide nothing
+//! until they are renewed.
 
 use super::voter::Vote;
 use super::{Effect, MonitorState};
@@ -18,13 +19,13 @@ impl MonitorState {
         self.wake = Time::FAR_FUTURE;
         let without_vote = self
             .voter_of(result.agent)
-            .filter(|&at| self.voters[at].vote.is_none());
+            .filter(|&index| self.voters[index].vote.is_none());
         self.heard(result, now, effects);
-        // One success in the middle of an outage is no recovery where several are wanted.
-        if let Some(at) = without_vote
-            && self.presumed(at) == Vote::Down
+        // A single success during an outage is not a recovery if `successes` requires several.
+        if let Some(index) = without_vote
+            && self.presumed(index) == Vote::Down
         {
-            let voter = &mut self.voters[at];
+            let voter = &mut self.voters[index];
             let has_recovered = self.durable.recovered.contains(&voter.region);
             if voter.vote == Some(Vote::Up) && self.rules.successes > 1 && !has_recovered {
                 (voter.vote, voter.down_since, voter.renewed) =

@@ -1,18 +1,16 @@
-//! Rounds: the immediate re-check of other regions and the first failing agent, and what else is asked
-//! outside the slots.
+//! Requests confirmation rounds and other unscheduled checks.
 //!
-//! A round of suspicion starts at a counted Down result of an agent that was not failing before,
-//! while no global incident is open. All others are asked at once, the first failing agent 1 s later. "All
-//! others" are the agents of the other regions and the first failing agent's neighbours in its own: a region
-//! needs a majority of its agents. One round at a time; a further such result joins the running
-//! one and adds only its own second look, unless that agent has seen it up since the round began.
+//! A confirmation round starts when an agent that was not failing reports Down, while no global
+//! incident is open. That agent rechecks after 1 s. All others check immediately, including those
+//! in its own region, because a region's vote needs a majority. Only one round runs at a time.
+//! Another newly failing agent joins it with just its own recheck, unless it has had a passed check
+//! since the round began.
 //!
-//! A round of recovery starts at a result other than Down of an agent that votes Down, while an
-//! incident is open, in all regions that vote Down.
+//! A recovery round starts when an agent that votes Down reports a passed check during an incident.
+//! It covers all regions that vote Down.
 //!
-//! # What this module does not do
-//! It judges nothing: a round only brings results forward, and narrows which Down votes may open
-//! ([`super::region`]). Budgets, which may refuse what is asked here, belong to the fleet.
+//! A round decides nothing. It only obtains results sooner, and restricts which Down votes can open
+//! an incident ([`super::region`]). The fleet owner may reject requests that exceed a budget.
 
 use std::time::Duration;
 
@@ -24,25 +22,25 @@ use crate::identity;
 use crate::result::Run;
 use crate::time::Time;
 
-/// Above this interval the slots are too far apart to notice a recovery by themselves.
+/// Above this interval, scheduled checks would detect a recovery too late.
 const ASK_ABOVE: Duration = Duration::from_secs(60);
-/// The regions that vote Down are asked every tenth of the incident's age, at least this far apart.
+/// Down regions are polled at intervals of a tenth of the incident's age, with this minimum.
 const ASK_EVERY_MIN: Duration = Duration::from_secs(60);
 const ASK_AGE_PART: u32 = 10;
 
-/// A running round.
+/// A confirmation or recovery round in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Round {
-    /// The start of the result that began it.
+    /// The start of the check that triggered the round.
     pub(super) first_failed_at: Time,
     pub(super) ends: Time,
-    /// Of what was asked for its sake.
+    /// The nonces of the round's requests.
     nonces: Vec<u64>,
     looked_twice: Vec<AgentId>,
 }
 
 impl Round {
-    /// The wall clock was set forward by so much: what is held goes with it.
+    /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         self.first_failed_at = self.first_failed_at.moved(by_millis);
         self.ends = self.ends.moved(by_millis);
@@ -54,7 +52,8 @@ impl Round {
 }
 
 impl MonitorState {
-    /// A Down result of a voter that was not failing: starts a round or joins the running one.
+    /// Handles a Down result from a voter that was not failing: starts a round or joins the current
+    /// one.
     pub(super) fn suspect(
         &mut self,
         voter: usize,
@@ -65,8 +64,8 @@ impl MonitorState {
     ) {
         let count = self.rules.failures;
         let first_failing = self.voters[voter].agent;
-        // What the running round found is out of date where a slot fails after it was seen up. Answers start no
-        // rounds: on a lossy line they would never end.
+        // The current round is outdated if a scheduled check fails after a pass. Requested checks
+        // never restart a round, because rounds would never end on a lossy network.
         let last_up = self.voters[voter]
             .streak
             .as_ref()
@@ -91,17 +90,17 @@ impl MonitorState {
             }));
             return;
         };
-        // Where several runs were asked for, the rest of them is the second look.
-        let follows = count > 1 && round.is_answered_by(run);
-        if !follows && !round.looked_twice.contains(&first_failing) {
+        // If several checks were requested, the remaining ones serve as the recheck.
+        let recheck_follows = count > 1 && round.is_answered_by(run);
+        if !recheck_follows && !round.looked_twice.contains(&first_failing) {
             round.looked_twice.push(first_failing);
             self.second_look(voter, count, now, effects);
         }
         self.round = Some(round);
     }
 
-    /// A result other than Down of a voter that voted Down, while an incident is open. The voter has
-    /// taken it already; the regions stand as before it.
+    /// Handles a passed check from a voter that voted Down during an incident. The voter has
+    /// recorded the result, but the regions have not been recounted.
     pub(super) fn recover(
         &mut self,
         voter: usize,
@@ -132,8 +131,8 @@ impl MonitorState {
         self.recovery = Some(round);
     }
 
-    /// An agent has come back while a round runs: it is asked too, also if it was before, since the
-    /// answer may have been lost with its session.
+    /// Adds a reconnected agent to the current round. An earlier request is repeated, because its
+    /// result may have been lost with the session.
     pub(super) fn ask_newcomer(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
         if self.round.is_none() || !self.voters[voter].can_be_asked() {
             return;
@@ -146,7 +145,7 @@ impl MonitorState {
         effects.push(check_now(agent, nonce, self.rules.failures, Duration::ZERO));
     }
 
-    /// Asks one agent for a live result in place of its summary.
+    /// Requests a live result to replace an agent's summary.
     pub(super) fn ask_renewal(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
         if self.voters[voter].can_be_asked() {
             let nonce = self.next_nonce(now);
@@ -159,14 +158,14 @@ impl MonitorState {
         }
     }
 
-    /// Whether a passed check in a failing region starts a round of recovery.
+    /// Whether a passed check in a failing region starts a recovery round.
     pub(super) fn awaits_recovery(&self) -> bool {
         self.incident().is_some()
             || self.durable.pending.is_some()
             || self.durable.muted_until_not_down
     }
 
-    /// Ends rounds whose time is over, or whose question an incident has answered.
+    /// Ends rounds that have timed out, or that an incident transition has made unnecessary.
     pub(super) fn end_rounds(&mut self, now: Time) {
         let global = self.is_known_down();
         if self
@@ -186,17 +185,17 @@ impl MonitorState {
         }
     }
 
-    /// Asks what has become due: whether a lasting failure still lasts, and, where slots are far
-    /// apart, whether an open incident is over.
+    /// Requests checks from regions that have failed for `regional_after`, and polls for a recovery
+    /// if the interval is long.
     pub(super) fn ask_what_is_due(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        for place in 0..self.regions.len() {
-            let due = self.lasts_from(place).filter(|&at| at <= now);
-            let region = &mut self.regions[place];
-            let unasked = region.asked_run != Some(region.run_started);
-            if due.is_some_and(|at| unasked && region.newest < at) {
+        for index in 0..self.regions.len() {
+            let due = self.lasts_from(index).filter(|&at| at <= now);
+            let region = &mut self.regions[index];
+            let needs_recheck = region.asked_run != Some(region.run_started);
+            if due.is_some_and(|at| needs_recheck && region.newest < at) {
                 region.asked_run = Some(region.run_started);
                 let nonce = self.next_nonce(now);
-                self.ask_down_at(place, nonce, 1, None, effects);
+                self.ask_down_at(index, nonce, 1, None, effects);
             }
         }
         if self.next_periodic_ask().is_some_and(|at| at <= now) {
@@ -206,11 +205,11 @@ impl MonitorState {
         }
     }
 
-    /// When a region's failure has lasted long enough for an incident of its own; `None` where
-    /// none can open.
-    pub(super) fn lasts_from(&self, place: usize) -> Option<Time> {
-        let region = &self.regions[place];
-        let free = self.durable.incidents.open.is_none()
+    /// When a region's failure will have lasted long enough for a regional incident. `None` if it
+    /// cannot open one.
+    pub(super) fn lasts_from(&self, index: usize) -> Option<Time> {
+        let region = &self.regions[index];
+        let can_open = self.durable.incidents.open.is_none()
             && self.durable.pending.is_none()
             && !self.durable.muted_until_not_down
             && !self.quarantined.contains(&region.name)
@@ -220,16 +219,16 @@ impl MonitorState {
                 .binary_search(&region.name)
                 .is_err();
         let after = self.rules.regional_after?;
-        (free && region.is_live_down()).then(|| region.run_started + after)
+        (can_open && region.is_live_down()).then(|| region.run_started + after)
     }
 
-    /// When the regions that vote Down are asked next.
+    /// When to poll the Down regions next.
     pub(super) fn next_periodic_ask(&self) -> Option<Time> {
         let muted_since = self.durable.muted_until_not_down.then_some(self.since);
         let down_since = self.incident().map(|it| it.started_at).or(muted_since)?;
         let age = self.asked_down.since(down_since);
-        let every = (age / ASK_AGE_PART).max(ASK_EVERY_MIN);
-        (self.rules.interval > ASK_ABOVE).then(|| self.asked_down + every)
+        let interval = (age / ASK_AGE_PART).max(ASK_EVERY_MIN);
+        (self.rules.interval > ASK_ABOVE).then(|| self.asked_down + interval)
     }
 
     fn second_look(&mut self, voter: usize, count: u32, now: Time, effects: &mut Vec<Effect>) {
@@ -239,16 +238,16 @@ impl MonitorState {
         }
     }
 
-    /// Asks every agent that votes Down in a region that does.
+    /// Requests checks from every agent that votes Down in a region that votes Down.
     fn ask_down(&self, nonce: u64, count: u32, except: Option<AgentId>, effects: &mut Vec<Effect>) {
-        for place in (0..self.regions.len()).filter(|&place| self.regions[place].is_down()) {
-            self.ask_down_at(place, nonce, count, except, effects);
+        for index in (0..self.regions.len()).filter(|&index| self.regions[index].is_down()) {
+            self.ask_down_at(index, nonce, count, except, effects);
         }
     }
 
     fn ask_down_at(
         &self,
-        place: usize,
+        index: usize,
         nonce: u64,
         count: u32,
         except: Option<AgentId>,
@@ -257,7 +256,7 @@ impl MonitorState {
         for voter in self
             .voters
             .iter()
-            .filter(|voter| voter.region_index() == Some(place))
+            .filter(|voter| voter.region_index() == Some(index))
         {
             let wanted = voter.vote == Some(Vote::Down) && Some(voter.agent) != except;
             if wanted && voter.can_be_asked() {

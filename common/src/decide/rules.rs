@@ -1,4 +1,4 @@
-//! Rules: the numbers of a monitor's specification that its decisions need.
+//! Extracts the decision parameters from a monitor's specification.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use crate::monitor::http::DegradedLatency;
 use crate::monitor::{Meaning, MonitorSpec, Severity};
 use crate::quorum::{Policy, Quorum};
 
-/// Two regions fail together when they turned Down within this, or within the window.
+/// The upper limit of `correlation_window`.
 const TOGETHER_MAX: Duration = Duration::from_secs(600);
-/// Between the starts of two checks that are asked for.
+/// The time between the starts of consecutive requested checks.
 pub(super) const SPACING: Duration = Duration::from_secs(1);
-/// What a round allows for asking and answering beside the checks themselves.
+/// A round's allowance for transporting requests and results.
 const ROUND_SLACK: Duration = Duration::from_secs(3);
 
-/// What a specification says, as the decisions use it.
+/// A monitor's decision parameters.
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
     pub(super) constants: Arc<Constants>,
@@ -27,7 +27,7 @@ pub(super) struct Rules {
     pub(super) timeout: Duration,
     pub(super) failures: u32,
     pub(super) successes: u32,
-    /// `None` where regional incidents are off, and where one region is a quorum by itself.
+    /// `None` if regional incidents are disabled, or if one region is a quorum by itself.
     pub(super) regional_after: Option<Duration>,
     pub(super) down_after: Duration,
     pub(super) severity: Severity,
@@ -62,23 +62,23 @@ impl Rules {
         }
     }
 
-    /// How long a result makes a vote: `W`.
+    /// How long a result is valid as a vote.
     pub(super) fn window(&self) -> Duration {
         self.interval * 2 + self.timeout + self.constants.window_slack
     }
 
-    /// How far apart two regions may turn Down to confirm each other.
+    /// The longest gap between two regions turning Down for them to confirm each other.
     pub(super) fn together(&self) -> Duration {
         self.window().min(TOGETHER_MAX)
     }
 
-    /// How long a named region must be silent to be given up.
+    /// How long an incident waits for an affected region that has no vote.
     pub(super) fn silence(&self) -> Duration {
         self.window().max(self.constants.silence_min)
     }
 }
 
-/// How long a round of so many runs lasts at most.
+/// The maximum duration of a round of `runs` checks.
 pub(super) fn round(timeout: Duration, runs: u32) -> Duration {
     (timeout + SPACING) * runs + ROUND_SLACK
 }

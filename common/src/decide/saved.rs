@@ -1,15 +1,15 @@
-//! Saved: what an edit, a pause or a removal of the monitor does to votes and incidents.
+//! Applies an edit, pause or removal of a monitor to its votes and incident.
 //!
-//! Pausing and removing close what is open, and say so. A new *meaning* voids every vote: the
-//! monitor is `Unknown(no votes yet)`. An open incident stays open over that. Closing it would
-//! say UP of something that nobody has seen up, and page again a second later if the edit mended
-//! nothing; left open, it ends when every named region votes Up under the new meaning. The same
-//! holds for a new quorum: what is open then widens, narrows or ends by the rules.
+//! Pausing or removing closes the open incident. A changed check hash discards all votes, so the
+//! monitor becomes `Unknown`, but the incident stays open until every affected region votes Up.
+//! Closing it would report an unobserved recovery, and alert again if the edit fixed nothing. After
+//! a quorum change, the incident likewise widens, narrows or resolves by the usual rules.
 //!
 //! An open incident takes the new name, type, target, labels and severity, so that its later
 //! notifications describe the monitor that is checked and match the routes that refer to it.
 //!
-//! An incident of which no named region is assigned any more has nobody left to end it, and closes.
+//! An incident closes if none of its affected regions is still assigned, because none could resolve
+//! it.
 
 use super::facts::Facts;
 use super::region::RegionState;
@@ -27,7 +27,7 @@ impl MonitorState {
             let severity = severity_in(incident.scope, monitor.spec.severity);
             self.unsaved |= incident.set_subject(self.facts.expand(), severity);
         }
-        // Also where a crash came between the pause and its end of the incident.
+        // A crash may have left a paused monitor with an open incident.
         let to_close = self.activity == Activity::Active || self.durable.incidents.open.is_some();
         if monitor.paused && to_close {
             self.suspend(Activity::Paused, now, effects);
@@ -52,7 +52,7 @@ impl MonitorState {
         }
         self.rules = rules;
         for voter in &mut self.voters {
-            // Other thresholds may be reached already.
+            // The new thresholds may already have been reached.
             voter.expiry_due = Time::EPOCH;
         }
         self.assign(&monitor.spec.regions, now);
@@ -65,7 +65,7 @@ impl MonitorState {
         self.judge(now, effects);
     }
 
-    /// The assigned regions, keeping what is known of those that stay.
+    /// Sets the assigned regions, and keeps the state of those that remain.
     pub(super) fn assign(&mut self, regions: &[crate::name::Region], now: Time) {
         let mut known = std::mem::take(&mut self.regions);
         self.regions.reserve_exact(regions.len());
@@ -79,7 +79,7 @@ impl MonitorState {
         for voter in &mut self.voters {
             voter.locate(regions.iter());
             if voter.region_index().is_none() {
-                // Should the region come back, what it saw before says nothing of that day.
+                // These results would be stale if the region is assigned again.
                 voter.forget();
             }
         }
@@ -97,7 +97,7 @@ impl MonitorState {
         self.activity = activity;
     }
 
-    /// Everything heard so far is void, and so is what was closed by hand.
+    /// Discards all votes, and any mute from a manual resolution.
     fn forget_votes(&mut self) {
         for voter in &mut self.voters {
             voter.forget();

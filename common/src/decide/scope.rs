@@ -1,20 +1,22 @@
-//! Scope: what opens an incident, moves it between global and regional, and ends it.
+//! Opens and resolves incidents, and moves them between global and regional scope.
 //!
-//! | open     | condition                                                           | becomes     |
-//! |----------|---------------------------------------------------------------------|-------------|
-//! | none     | k confirmed Down votes                                              | global      |
-//! | none     | floor held, a live Down result ≥ `regional_after` into its run      | regional    |
-//! | regional | k confirmed Down votes                                              | global      |
-//! | global   | refuted for 60 s                                                    | regional; resolved where regional incidents are off |
-//! | either   | D = 0, U ≥ k, every named region voted Up since its last Down       | resolved: recovered |
-//! | regional | D = 0, U ≥ k, every named region voted Up since or is silent        | resolved: unobserved |
 //!
-//! Below the floor nothing opens and nothing closes. Votes from summaries alone never open and
-//! never close. A region joins those named when its Down vote is confirmed. [`super::flapping`] makes
-//! the last three rows wait, and [`super::pending`] the first three.
+//! | Incident | Condition (k is the quorum)                                | Result                |
+//! |----------|------------------------------------------------------------|-----------------------|
+//! | none     | k confirmed Down votes                                     | global                |
+//! | none     | a live Down result ≥ `regional_after` into its streak      | regional              |
+//! | regional | k confirmed Down votes                                     | global                |
+//! | global   | refuted for 60 s: Up votes make k Down votes impossible    | regional              |
+//! | either   | no Down, k Up, every affected region recovered             | resolved (recovered)  |
+//! | regional | no Down, k Up, every affected region recovered or silent   | resolved (unobserved) |
 //!
-//! # What this module does not do
-//! Operator actions, pauses and edits end incidents in [`super::manual`] and [`super::saved`].
+//! A region is affected (`named`) once its Down vote is confirmed, and has recovered if it voted Up
+//! since its last Down. If regional incidents are disabled, a refuted incident is resolved.
+//!
+//! Nothing opens or closes while fewer than k regions report, or on votes from summaries alone.
+//! [`super::flapping`] delays the last three rows, and [`super::pending`] the first three.
+//!
+//! Manual actions, pauses and edits close incidents in [`super::manual`] and [`super::saved`].
 
 use super::evidence::Decided;
 use super::region::RegionState;
@@ -28,7 +30,7 @@ use crate::incident::{
 use crate::monitor::Severity;
 use crate::time::Time;
 
-/// The severity of an incident of a monitor with this severity.
+/// An incident's severity, given its scope and the monitor's severity.
 pub(super) const fn severity_in(scope: Scope, severity: Severity) -> Severity {
     match scope {
         Scope::Global | Scope::System => severity,
@@ -37,8 +39,8 @@ pub(super) const fn severity_in(scope: Scope, severity: Severity) -> Severity {
 }
 
 impl MonitorState {
-    /// Takes one step of the table; `false` when none is possible. A step may make another
-    /// possible: an incident that has just narrowed may be unobserved already.
+    /// Applies one transition from the table, or returns `false`. One can enable another: an
+    /// incident that has just narrowed may already be unobserved.
     pub(super) fn step(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         match self.scope() {
             None => self.try_open(now, effects),
@@ -77,9 +79,9 @@ impl MonitorState {
             return false;
         }
         let lasting: Vec<usize> = (0..self.regions.len())
-            .filter(|&place| {
-                let from = self.lasts_from(place);
-                from.is_some_and(|at| self.regions[place].newest >= at)
+            .filter(|&index| {
+                let from = self.lasts_from(index);
+                from.is_some_and(|at| self.regions[index].newest >= at)
             })
             .collect();
         !lasting.is_empty() && self.open(Scope::Regional, &lasting, now, effects)
@@ -131,14 +133,14 @@ impl MonitorState {
         true
     }
 
-    /// Confirmed Down votes join the named regions.
+    /// Adds regions with a confirmed Down vote to the incident's affected regions.
     fn name_confirmed(&mut self) {
         let confirmed = self.places(|region| region.confirmed);
         let Some(incident) = &mut self.durable.incidents.open else {
             return;
         };
-        for place in confirmed {
-            let region = &self.regions[place].name;
+        for index in confirmed {
+            let region = &self.regions[index].name;
             if let Err(at) = incident.named.binary_search(region) {
                 incident.named.insert(at, region.clone());
                 self.unsaved = true;
@@ -156,14 +158,14 @@ impl MonitorState {
         true
     }
 
-    /// When so many regions were down that the open incident widens: the last of them made it so,
-    /// since one alone may have failed for days.
+    /// When the last region needed for the quorum began to fail. The first may have been failing
+    /// alone for days.
     pub(super) fn quorum_down_since(&self, now: Time) -> Time {
         if let Some(pending) = &self.durable.pending {
             return pending.since;
         }
         let confirmed = self.places(|region| region.confirmed).into_iter();
-        let began = confirmed.filter_map(|place| dating(self.down_streaks(&[place], now)));
+        let began = confirmed.filter_map(|index| dating(self.down_streaks(&[index], now)));
         let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
         began.sort_unstable();
         let last = usize::from(self.rules.quorum.required()).saturating_sub(1);
@@ -177,9 +179,9 @@ impl MonitorState {
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         let quorum = self.rules.quorum;
-        let heard = quorum.is_heard(self.count.heard());
-        let end_waits = self.held_until().is_some_and(|until| now < until);
-        if end_waits || !heard || !quorum.is_refuted(self.count.live_up) {
+        let has_enough_votes = quorum.is_heard(self.count.heard());
+        let is_held = self.held_until().is_some_and(|until| now < until);
+        if is_held || !has_enough_votes || !quorum.is_refuted(self.count.live_up) {
             self.refuted_since = None;
             return false;
         }
@@ -200,13 +202,13 @@ impl MonitorState {
         let Some(incident) = &self.durable.incidents.open else {
             return false;
         };
-        let unwell = |region: &RegionState| {
+        let is_unrecovered = |region: &RegionState| {
             let named = incident.named.binary_search(&region.name).is_ok();
             region.is_down() || (named && !region.recovered)
         };
-        let named = self.regions_of(&self.places(unwell));
+        let named = self.regions_of(&self.places(is_unrecovered));
         if named.is_empty() {
-            // All that is missing for the end is that a summary's Up vote is renewed.
+            // The incident resolves as soon as a live result renews an Up vote from a summary.
             return false;
         }
         if let Some(incident) = &mut self.durable.incidents.open {
@@ -243,18 +245,18 @@ impl MonitorState {
         true
     }
 
-    /// When a silent region is given up, unless it was heard well since it failed.
+    /// When to stop waiting for a region without a vote. `None` if it has recovered.
     pub(super) fn given_up_at(&self, region: &RegionState) -> Option<Time> {
         let silent = region.silent_since.filter(|_| !region.recovered)?;
         Some(silent + self.rules.silence())
     }
 
-    /// Nobody votes Down, and enough vote Up to end what is open.
+    /// Whether no region votes Down, and enough vote Up to resolve an incident.
     pub(super) fn all_up(&self) -> bool {
         self.count.down == 0 && self.rules.quorum.is_met(self.count.live_up)
     }
 
-    /// Whether it holds of every named region that is still assigned.
+    /// Whether the predicate holds for every affected region that is still assigned.
     pub(super) fn named_all(&self, holds: impl Fn(&RegionState) -> bool) -> bool {
         let Some(incident) = &self.durable.incidents.open else {
             return false;
@@ -287,15 +289,13 @@ impl MonitorState {
         }
     }
 
-    /// Says that the incident made a transition. What that commits includes everything else that
-    /// must last.
+    /// Emits a transition. Its commit includes all other durable state.
     pub(super) fn transition(&mut self, changed: Box<Incident>, effects: &mut Vec<Effect>) {
         self.unsaved = false;
         effects.push(Effect::Transition(changed));
     }
 
-    /// Moves the incident to another scope, the condition for which began at `since`. Widening voids
-    /// the acknowledgement.
+    /// Changes the incident's scope as of `since`. Widening clears the acknowledgment.
     fn rescope(&mut self, scope: Scope, since: Time, now: Time, effects: &mut Vec<Effect>) {
         let (kind, decided) = match scope {
             Scope::Global | Scope::System => (TransitionKind::Widened, Decided::Widened),
@@ -325,21 +325,21 @@ impl MonitorState {
         let regions = self.regions.iter().enumerate();
         regions
             .filter(|(_, region)| holds(region))
-            .map(|(place, _)| place)
+            .map(|(index, _)| index)
             .collect()
     }
 
-    fn regions_of(&self, places: &[usize]) -> Vec<crate::name::Region> {
-        places
+    fn regions_of(&self, indexes: &[usize]) -> Vec<crate::name::Region> {
+        indexes
             .iter()
-            .map(|&place| self.regions[place].name.clone())
+            .map(|&index| self.regions[index].name.clone())
             .collect()
     }
 
-    /// The Down runs behind the votes of these regions.
-    fn down_streaks(&self, places: &[usize], now: Time) -> impl Iterator<Item = &Streak> + Clone {
+    /// The Down streaks behind the votes of these regions.
+    fn down_streaks(&self, indexes: &[usize], now: Time) -> impl Iterator<Item = &Streak> + Clone {
         let window = self.rules.window();
-        let here = |region: Option<usize>| region.is_some_and(|place| places.contains(&place));
+        let here = |region: Option<usize>| region.is_some_and(|index| indexes.contains(&index));
         let voters = self
             .voters
             .iter()
@@ -350,13 +350,14 @@ impl MonitorState {
             .filter(|streak| streak.is_down())
     }
 
-    /// When the recovery began. An agent that restarted while the end waited dates it too late.
+    /// When the recovery began. An agent that restarted during the flap hold would report too late
+    /// a time.
     pub(super) fn up_since(&self, now: Time) -> Time {
         let known_at = self.durable.flapping.held_since.unwrap_or(now);
         self.recovered_at().map_or(known_at, |at| at.min(known_at))
     }
 
-    /// When the recovery of the named regions began, as far as they were heard.
+    /// When the affected regions began to recover, according to those that have reported.
     fn recovered_at(&self) -> Option<Time> {
         let incident = self.durable.incidents.open.as_ref()?;
         let named = |voter: &&super::voter::Voter| {

@@ -79,21 +79,21 @@ impl MonitorState {
         }
     }
 
-    fn change(&self, before: Option<&Sample<'_>>, now: &Sample<'_>, began: Time) -> Change {
-        let is_news = match before {
-            Some(before) if before.cause.matches(now.cause) => {
-                return match before.agent.trace.is_none() && now.agent.trace.is_some() {
+    fn change(&self, before: Option<&Sample<'_>>, current: &Sample<'_>, began: Time) -> Change {
+        let is_first_report = match before {
+            Some(before) if before.cause.matches(current.cause) => {
+                return match before.agent.trace.is_none() && current.agent.trace.is_some() {
                     true => Change::Immediate,
                     false => Change::None,
                 };
             }
             Some(before) if before.is_failing() => false,
-            Some(_) | None if now.is_failing() => now.agent.run_length <= self.rules.failures,
+            Some(_) | None if current.is_failing() => current.agent.run_length <= self.rules.failures,
             Some(_) | None => self
-                .streak_of(now)
+                .streak_of(current)
                 .is_some_and(|streak| streak.other < Some(began)),
         };
-        match is_news {
+        match is_first_report {
             true => Change::Immediate,
             false => Change::Unconfirmed,
         }

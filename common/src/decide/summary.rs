@@ -1,8 +1,8 @@
-//! Summaries: how votes come back after a start of the coordinator or a reconnect of an agent.
+//! Restores votes from an agent's vote summary after a coordinator restart or a reconnect.
 //!
-//! A vote taken from a summary counts for the floor, but neither opens nor closes until a live
-//! result renews it; one that turned Down starts a round, which brings that result. While an
-//! incident is open, or a region fails, every agent whose summary was taken is asked once more.
+//! A restored vote counts as reporting, but cannot open or resolve an incident until a live result
+//! renews it. A vote that turned Down starts a confirmation round, which produces that result.
+//! While an incident is open or a region is failing, a check is requested for every restored vote.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::id::AgentId;
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
-/// Ages grow on the way, so a summary's newest result may seem a little younger than it is.
+/// Transit time makes a summary's latest result appear slightly newer than it is.
 const AGE_SLACK: Duration = Duration::from_secs(1);
 
 impl MonitorState {
@@ -46,7 +46,8 @@ impl MonitorState {
         if turned && !self.is_known_down() {
             self.suspect(voter, now - entry.age, None, now, effects);
         }
-        // Where a region fails, an incident may open before the next slot: its end needs live votes.
+        // If a region is failing, an incident may open before the next scheduled check, and
+        // resolving it requires live votes.
         let needed = is_down || self.failing_since.is_some();
         if self.durable.incidents.open.is_some() || (needed && !turned) {
             self.ask_renewal(voter, now, effects);
@@ -54,16 +55,17 @@ impl MonitorState {
         self.judge(now, effects);
     }
 
-    /// Whether the summary says nothing newer than what came live.
+    /// Whether the summary contains nothing newer than the recorded results.
     fn is_known(&self, voter: usize, entry: &SummaryEntry, now: Time) -> bool {
         let started = now - entry.age;
         self.voters[voter].streak.as_ref().is_some_and(|streak| {
-            let same_sort = streak.is_down() == entry.outcome.is_down();
-            started <= streak.started || (same_sort && started <= streak.started + AGE_SLACK)
+            let same_state = streak.is_down() == entry.outcome.is_down();
+            started <= streak.started || (same_state && started <= streak.started + AGE_SLACK)
         })
     }
 
-    /// The former vote of an agent that says too little about it: the one that changes least.
+    /// The vote to assume if an agent's previous one is unknown: the vote that leaves the incident
+    /// unchanged.
     pub(super) fn presumed(&self, voter: usize) -> Vote {
         let region = &self.voters[voter].region;
         let incident = self.durable.incidents.open.as_ref();

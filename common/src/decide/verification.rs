@@ -20,9 +20,9 @@ use crate::time::Time;
 /// The verifications of one monitor.
 #[derive(Clone, Debug)]
 pub(super) struct Verification {
-    /// The start of the latest one.
+    /// The start of the latest verification.
     started: Time,
-    /// The start of the latest one that has completed.
+    /// The start of the latest completed verification.
     verified_at: Time,
     running: Option<Checks>,
     is_wanted: bool,
@@ -31,7 +31,7 @@ pub(super) struct Verification {
 #[derive(Clone, Debug)]
 struct Checks {
     nonce: u64,
-    /// How many each agent runs.
+    /// The number of checks per agent.
     count: u32,
     requested: Vec<AgentId>,
     answered: Vec<AgentId>,
@@ -67,7 +67,7 @@ impl Verification {
         }
     }
 
-    /// Records an answer, which need not be conclusive.
+    /// Records the result of a requested check, which need not be conclusive.
     pub(super) fn record(&mut self, result: &CheckResult) {
         if let Some(checks) = &mut self.running
             && matches!(result.run, Run::Asked { nonce, .. } if nonce == checks.nonce)
@@ -199,7 +199,7 @@ impl MonitorState {
         }
         for voter in &self.voters {
             if !voter.can_be_asked() {
-                // It gets the request again if it reconnects.
+                // The agent gets the request again if it reconnects.
                 checks.requested.retain(|agent| *agent != voter.agent);
             } else if !checks.requested.contains(&voter.agent) {
                 checks.requested.push(voter.agent);
@@ -236,12 +236,12 @@ impl MonitorState {
                 && (voter.lost.is_none() || is_starting)
         };
         let mut progress = Progress::default();
-        for (place, region) in self.regions.iter().enumerate() {
+        for (index, region) in self.regions.iter().enumerate() {
             if region.abstains || region.declines {
                 continue;
             }
             let (mut total, mut suspect, mut failing) = (0_usize, 0, 0);
-            for voter in self.voters_in(place) {
+            for voter in self.voters_in(index) {
                 let streak = voter.streak.as_ref();
                 let has_answered = checks.answered.contains(&voter.agent)
                     || streak.is_some_and(|streak| streak.started >= started);

@@ -1,4 +1,4 @@
-//! View: how a monitor stands, for people.
+//! Builds read-only views of a monitor's state for display.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::outcome::{OutcomeKind, Reason, ReasonCode};
 use crate::plural::counted;
 use crate::time::Time;
 
-/// What a monitor is, in one word for lists.
+/// A monitor's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Status {
     /// The verdict is Up.
@@ -21,14 +21,13 @@ pub enum Status {
     Degraded,
     /// A global incident is open, or was resolved manually before the target recovered.
     Down,
-    /// Too few votes to say.
+    /// Too few votes for a verdict.
     Unknown,
-    /// Its checks are suspended.
+    /// Checks are suspended.
     Paused,
 }
 
 impl Status {
-    /// Every status.
     pub const ALL: [Self; 5] = [
         Self::Up,
         Self::Degraded,
@@ -37,13 +36,13 @@ impl Status {
         Self::Paused,
     ];
 
-    /// The status of this word; `None` for any other.
+    /// The inverse of `as_str`.
     #[must_use]
-    pub fn parse(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|status| status.as_str() == word)
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|status| status.as_str() == name)
     }
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -56,38 +55,36 @@ impl Status {
     }
 }
 
-/// How a monitor stands, as far as lists sort and count by it: small, and without its regions.
+/// The compact part of a monitor's state that lists sort and count by.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct StatusSummary {
-    /// In one word.
     pub status: Status,
-    /// Since when.
+    /// When the status began.
     pub since: Time,
     /// Whether at least one region votes Down.
     pub failing: bool,
 }
 
-/// How a monitor stands, for people: `monitor show`, lists, pages.
+/// A monitor's detailed state, for `monitor show`, lists and pages.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct View {
-    /// In one word.
     pub status: Status,
-    /// Since when.
+    /// When the status began.
     pub since: Time,
-    /// Why, where there is more to say: why Unknown, what fails.
+    /// Explains the status, such as why it is Unknown or which regions fail. May be empty.
     pub reason: String,
     /// How many regions must agree.
     pub required: u8,
     /// The open incident.
     pub incident: Option<IncidentId>,
-    /// Since when at least one region has failed without a break.
+    /// Since when at least one region has been failing continuously.
     pub failing_since: Option<Time>,
     /// The start of the latest conclusive check in any region. It is not stored: after a restart,
     /// it comes from the agents' vote summaries.
     pub last_checked_at: Option<Time>,
     /// Every assigned region, sorted.
     pub regions: Vec<RegionView>,
-    /// When the certificate of its target ends; of several the first.
+    /// The earliest expiry among the target's certificates.
     pub certificate_expires_at: Option<Time>,
     /// Whose certificate that is. Empty for the server certificate of the monitor's own target.
     pub certificate_name: String,
@@ -100,22 +97,21 @@ pub struct View {
     pub down_at: Option<Time>,
 }
 
-/// How a region stands on a monitor.
+/// A monitor's state in one region.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RegionView {
-    /// The region's id.
     pub region: Region,
-    /// Failing is `down`, passing is `up`, the others `none`.
+    /// The voting status, displayed as `down` (failing), `up` (passing) or `none`.
     pub standing: Standing,
-    /// The age of its newest conclusive result.
+    /// The age of the latest conclusive result.
     pub age: Option<Duration>,
     /// That result's duration. `None` if the vote was restored from a summary.
     pub took: Option<Duration>,
     /// That result's outcome.
     pub outcome: Option<OutcomeKind>,
-    /// Why it fails, abstains or is degraded.
+    /// Why the region is failing, abstaining or degraded.
     pub reason: Option<Reason>,
-    /// Why it has no vote; empty for a vote.
+    /// Why the region has no vote. Empty if it has one.
     pub because: String,
     /// Whether its agents decline the monitor, so that it does not count toward the quorum.
     #[doc(hidden)]
@@ -135,8 +131,7 @@ impl View {
 }
 
 impl MonitorState {
-    /// How it stands, as far as lists sort and count by it. Reads three fields, so it may be asked
-    /// after each input.
+    /// The state for lists. Cheap enough to call after each input.
     #[must_use]
     pub fn status_summary(&self) -> StatusSummary {
         StatusSummary {
@@ -147,7 +142,7 @@ impl MonitorState {
     }
 
     pub(super) fn view_at(&self, now: Time) -> View {
-        let places = 0..self.regions.len();
+        let indexes = 0..self.regions.len();
         View {
             status: self.status,
             since: self.since,
@@ -162,7 +157,7 @@ impl MonitorState {
                 .map(|incident| incident.id),
             failing_since: self.failing_since,
             last_checked_at: self.last_checked_at,
-            regions: places.map(|place| self.region_view(place, now)).collect(),
+            regions: indexes.map(|index| self.region_view(index, now)).collect(),
             certificate_expires_at: self.certificate_expires_at(),
             certificate_name: self.certificate_name().to_owned(),
             domain_expires_at: self.domain_expires_at(),
@@ -170,34 +165,34 @@ impl MonitorState {
         }
     }
 
-    fn region_view(&self, place: usize, now: Time) -> RegionView {
-        let region = &self.regions[place];
-        let (standing, because) = self.standing(place, now);
-        // The newest result that agrees with the vote speaks for the region.
+    fn region_view(&self, index: usize, now: Time) -> RegionView {
+        let region = &self.regions[index];
+        let (standing, because) = self.standing(index, now);
+        // Show the latest result that agrees with the region's vote.
         let voters = self
-            .voters_in(place)
+            .voters_in(index)
             .filter_map(|voter| Some((voter, voter.streak.as_ref()?)));
         let newest =
             voters.max_by_key(|(_, streak)| (streak.is_down() == region.is_down(), streak.started));
         let inconclusive = || {
-            let mut connected = self.voters_in(place).filter(|voter| voter.lost.is_none());
+            let mut connected = self.voters_in(index).filter(|voter| voter.lost.is_none());
             connected.find_map(|voter| voter.inconclusive.as_deref().cloned())
         };
-        let seen = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
+        let latest_reason = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
         let reason: Option<Reason> = match region.vote {
-            Some(_) => seen,
+            Some(_) => latest_reason,
             None if region.abstains => {
-                let sees = match (region.sees, seen) {
+                let report = match (region.sees, latest_reason) {
                     (None, _) => "nothing".to_owned(),
                     (Some(_), None) => "up".to_owned(),
                     (Some(_), Some(reason)) => reason.to_string(),
                 };
                 Some(Reason::new(
                     ReasonCode::RegionQuarantined,
-                    format!("{because}; it reports: {sees}"),
+                    format!("{because}; it reports: {report}"),
                 ))
             }
-            None => inconclusive().or(seen),
+            None => inconclusive().or(latest_reason),
         };
         RegionView {
             region: region.name.clone(),
@@ -214,7 +209,7 @@ impl MonitorState {
     fn reason(&self, now: Time) -> String {
         let quorum = self.rules.quorum;
         let (required, assigned) = (quorum.required(), quorum.assigned());
-        let heard = self.count.heard();
+        let reporting = self.count.heard();
         if self.activity != Activity::Active {
             return String::new();
         }
@@ -228,13 +223,13 @@ impl MonitorState {
             };
         }
         if self.status == Status::Unknown {
-            let ever = self.voters.iter().any(|voter| voter.vote.is_some());
-            return match (heard, ever) {
+            let has_voted = self.voters.iter().any(|voter| voter.vote.is_some());
+            return match (reporting, has_voted) {
                 (0, false) => self
                     .lasting_obstacle()
                     .map_or_else(|| "no votes yet".to_owned(), Reason::to_string),
                 _ => format!(
-                    "{heard} of {} reporting; {required} required",
+                    "{reporting} of {} reporting; {required} required",
                     counted(assigned, "region")
                 ),
             };
@@ -274,11 +269,11 @@ impl MonitorState {
         reasons.find(|reason| matches!(reason.code, DomainUnknown | ProxyFailed))
     }
 
-    /// What the newest answer that was too slow says of it.
+    /// The reason of the latest degraded result.
     pub(super) fn newest_degraded(&self) -> Option<&Reason> {
-        let streaks = self.voters.iter().filter_map(|one| one.streak.as_ref());
-        let slow = streaks.filter(|one| one.kind == OutcomeKind::Degraded);
-        slow.max_by_key(|one| one.started)?.reason.as_deref()
+        let streaks = self.voters.iter().filter_map(|it| it.streak.as_ref());
+        let slow = streaks.filter(|it| it.kind == OutcomeKind::Degraded);
+        slow.max_by_key(|it| it.started)?.reason.as_deref()
     }
 
     pub(super) fn certificate_expires_at(&self) -> Option<Time> {
@@ -292,7 +287,7 @@ impl MonitorState {
     }
 }
 
-/// Hour and minute, UTC.
+/// Formats a time as `HH:MM` in UTC.
 fn clock(at: Time) -> String {
     let text = at.to_rfc3339();
     text.get(11..16).unwrap_or(&text).to_owned()

@@ -1,13 +1,12 @@
-//! Voters: one agent's vote on one monitor, and the run of results that it rests on.
+//! Derives one agent's vote on one monitor from its streak of results.
 //!
-//! An agent votes Down after `failures` consecutive Down results, Up after `successes` consecutive
-//! others; until then its former vote stands. The first result other than Down of an agent without
-//! a vote makes it Up. `Inconclusive` results never come here as votes: they neither change, renew
-//! nor break a run. That of a blind agent suspends its vote until the next conclusive one.
+//! An agent votes Down after `failures` consecutive Down results, and Up after `successes`
+//! consecutive passes. Until then, it keeps its previous vote. An agent without a vote needs only
+//! one pass to vote Up. `Inconclusive` results neither renew nor break a streak, but one from a
+//! blind agent (one without connectivity) suspends its vote until the next conclusive result.
 //!
-//! # What this module does not do
-//! It does not order results (its caller drops those that started before the newest), and it does
-//! not know other agents: what a region votes is [`super::region`].
+//! The caller drops out-of-order results, and [`super::region`] combines the votes of several
+//! agents.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,17 +21,17 @@ use crate::time::Time;
 use crate::trace::CheckTrace;
 use crate::vote::SummaryEntry;
 
-/// How long the votes of an agent without a session still count.
+/// How long a disconnected agent's vote still counts.
 const LOST_COUNTS: Duration = Duration::from_secs(60);
 
-/// An opinion: of an agent, or of a region.
+/// The vote of an agent or a region.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Vote {
     Up,
     Down,
 }
 
-/// The newest conclusive result and the run of like results (Down, or not Down) that it ends.
+/// The latest conclusive result, and the run of consecutive failures or passes that it belongs to.
 #[derive(Clone, Debug)]
 pub(super) struct Streak {
     pub(super) started: Time,
@@ -43,7 +42,7 @@ pub(super) struct Streak {
     pub(super) trace: Option<Arc<CheckTrace>>,
     pub(super) run_length: u32,
     pub(super) run_started: Time,
-    /// The start of the last result of the other sort.
+    /// The start of the last result with the opposite outcome.
     pub(super) other: Option<Time>,
 }
 
@@ -53,7 +52,7 @@ impl Streak {
     }
 }
 
-/// One agent's place among those that check a monitor.
+/// One agent's voting state for a monitor.
 #[derive(Clone, Debug)]
 pub(super) struct Voter {
     pub(super) agent: AgentId,
@@ -66,27 +65,27 @@ pub(super) struct Voter {
     pub(super) vote: Option<Vote>,
     /// The start of the result that made the vote Down.
     pub(super) down_since: Time,
-    /// The same, where the agent was known to see the target up before. An agent that first saw it
-    /// down may have failed for days: it confirms nobody.
+    /// Like `down_since`, but only if the agent was known to vote Up before. Otherwise, it may have
+    /// been failing for days, and cannot confirm another region.
     pub(super) turned_down: Option<Time>,
-    /// Whether a live result stands behind the vote, rather than a summary alone.
+    /// Whether a live result backs the vote, rather than only a summary.
     pub(super) renewed: bool,
-    /// Whether the agent sees the target degraded: twice in a row, and left likewise.
+    /// Whether the target is degraded. Two consecutive results set or clear this.
     pub(super) degraded: bool,
-    /// Whether its last two answers were slower than the second threshold.
+    /// Whether the last two responses exceeded the critical latency threshold.
     pub(super) critical: bool,
     was_critical: bool,
-    /// The certificate or domain expiry that it reported last, and when that reaches the next threshold.
+    /// The last reported certificate or domain expiry, and when it reaches the next threshold.
     pub(super) expiry: Option<Expiry>,
     pub(super) expiry_due: Time,
     contrary: bool,
-    /// Why its newest result was inconclusive, if it was.
+    /// Why the latest result was inconclusive, if it was.
     pub(super) inconclusive: Option<Box<Reason>>,
-    /// The agent that it was assigned instead of, until its first vote.
+    /// The agent that this one replaces. Cleared by the first vote.
     pub(super) replaces: Option<AgentId>,
     /// Whether another agent has taken over its vote. Cleared when it reconnects.
     pub(super) superseded: bool,
-    /// Whether it has rejected the assignment.
+    /// Whether the agent has rejected the assignment.
     pub(super) rejects: bool,
 }
 
@@ -131,7 +130,7 @@ impl Voter {
         self.streak.as_ref()?.trace.as_ref()
     }
 
-    /// Forgets every result: they were made under another meaning, or before a pause.
+    /// Discards all results, after a pause or a change of the check hash.
     pub(super) fn forget(&mut self) {
         let fresh = Self::new(self.agent, self.region.clone());
         *self = Self {
@@ -143,12 +142,12 @@ impl Voter {
         };
     }
 
-    /// Whether it can be asked for checks.
+    /// Whether checks can be requested from the agent.
     pub(super) fn can_be_asked(&self) -> bool {
         self.assigned && self.lost.is_none() && self.region_index.is_some() && !self.rejects
     }
 
-    /// Whether it votes Down and its newest result says so too: one more failure is no news.
+    /// Whether both the vote and the latest result are Down.
     pub(super) fn is_failing(&self, now: Time, window: Duration) -> bool {
         self.counts(now, window)
             && self.vote == Some(Vote::Down)
@@ -171,12 +170,12 @@ impl Voter {
             )
     }
 
-    /// Whether its vote counts.
+    /// Whether the vote is still valid.
     pub(super) fn counts(&self, now: Time, window: Duration) -> bool {
         self.counts_until(window).is_some_and(|until| now < until)
     }
 
-    /// Until when its vote counts, if nothing renews it.
+    /// When the vote expires unless it is renewed.
     pub(super) fn counts_until(&self, window: Duration) -> Option<Time> {
         self.vote
             .filter(|_| !self.is_blind() && !self.superseded && !self.declines())?;
@@ -184,11 +183,11 @@ impl Voter {
         Some(self.lost.map_or(stale, |at| stale.min(at + LOST_COUNTS)))
     }
 
-    /// Takes an Up result where it changes nothing but the age of a vote: the way of nearly every
-    /// result, so it touches nothing else. `false`: it may change something, look closer.
+    /// The fast path for an Up result that only refreshes the vote, as nearly all do. Returns
+    /// `false` if the result needs a full evaluation.
     pub(super) fn renew(&mut self, result: &CheckResult, now: Time, window: Duration) -> bool {
         let started = result.started;
-        let quiet = self.vote == Some(Vote::Up)
+        let is_steady = self.vote == Some(Vote::Up)
             && self.renewed
             && self.region_index.is_some()
             && self.assigned
@@ -198,7 +197,7 @@ impl Voter {
             && self.inconclusive.is_none();
         match &mut self.streak {
             Some(streak)
-                if quiet
+                if is_steady
                     && streak.kind == OutcomeKind::Up
                     && started > streak.started
                     && now < streak.started + window =>
@@ -216,7 +215,7 @@ impl Voter {
         }
     }
 
-    /// Takes a live conclusive result that is newer than the newest.
+    /// Records a live conclusive result, which must be newer than the previous one.
     pub(super) fn absorb(&mut self, result: &CheckResult, rules: &Rules) {
         let (started, outcome) = (result.started, &result.outcome);
         let down = outcome.is_down();
@@ -246,13 +245,13 @@ impl Voter {
         } else if !down && (self.vote.is_none() || run_length >= rules.successes) {
             self.vote = Some(Vote::Up);
         }
-        // A result that contradicts a vote which stands nevertheless does not make it live.
+        // Only a result that agrees with the vote makes it live.
         self.renewed |= (self.vote == Some(Vote::Down)) == down;
     }
 
-    /// Takes what a summary says, in place of all that was known. Where it says too little to
-    /// know the former vote, `presumed` stands for it. Whether the target is degraded is decided by
-    /// two results in a row here too; a voter without results brings its former state in `degraded`.
+    /// Replaces the streak with a summary's. `presumed` applies if the summary does not determine
+    /// the vote. The degraded state still needs two consecutive results to change, so a new voter
+    /// must have its previous state in `degraded`.
     pub(super) fn restore(
         &mut self,
         entry: &SummaryEntry,
@@ -281,8 +280,8 @@ impl Voter {
         } else if !down && entry.run_length >= rules.successes {
             self.vote = Some(Vote::Up);
         } else if self.vote.is_none() {
-            let first_of_its_life = entry.other_age.is_none();
-            self.vote = match (first_of_its_life, down) {
+            let is_first_streak = entry.other_age.is_none();
+            self.vote = match (is_first_streak, down) {
                 (true, true) => None,
                 (true, false) => Some(Vote::Up),
                 (false, _) => Some(presumed),
@@ -292,7 +291,7 @@ impl Voter {
         self.streak = Some(streak);
     }
 
-    /// Whether it voted Up before that moment, and not so long ago that it says nothing any more.
+    /// Whether the agent has an Up vote that was still recent at `at`.
     fn is_known_up(&self, at: Time, rules: &Rules) -> bool {
         let streak = self.streak.as_ref();
         let known = streak.is_some_and(|streak| at < streak.started + rules.silence());
@@ -307,7 +306,7 @@ impl Voter {
         self.vote = Some(Vote::Down);
     }
 
-    /// The wall clock was set forward by so much: what is held goes with it.
+    /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         if let Some(streak) = &mut self.streak {
             streak.started = streak.started.moved(by_millis);
@@ -319,7 +318,7 @@ impl Voter {
         self.turned_down = self.turned_down.map(|at| at.moved(by_millis));
     }
 
-    /// Whether an answer was so slow that it is as bad as an outage.
+    /// Records whether a response exceeded the critical latency threshold.
     pub(super) fn note_critical(&mut self, outcome: &Outcome, took: Duration, rules: &Rules) {
         let limit = rules
             .degraded_latency
@@ -331,10 +330,10 @@ impl Voter {
         self.was_critical = is_critical;
     }
 
-    fn note_degraded(&mut self, seen: bool) {
-        let differs = seen != self.degraded;
+    fn note_degraded(&mut self, is_degraded: bool) {
+        let differs = is_degraded != self.degraded;
         if differs && self.contrary {
-            self.degraded = seen;
+            self.degraded = is_degraded;
         }
         self.contrary = differs && !self.contrary;
     }

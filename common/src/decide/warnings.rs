@@ -1,16 +1,18 @@
-//! Warnings: what people hear of a monitor before it is an outage.
+//! Raises warnings, which notify without opening an incident.
 //!
-//! # Slow answers
-//! - Told when the status turns Degraded, and once more when enough regions pass the second threshold.
-//! - Their end is told after [`CLEAR_INTERVALS`] without them, at least [`CLEAR_MIN`]: a site that is slow
-//!   now and then warns once. Pausing or removing the monitor is an end too.
-//! - Neither is told while an incident is open: that says more. What is due then waits for its end.
+//! # Slow responses
+//! - A warning is sent when the status becomes Degraded, and again when a quorum of regions exceeds
+//!   the critical threshold.
+//! - It clears after [`CLEAR_INTERVALS`] without slow responses, and at least [`CLEAR_MIN`], so an
+//!   intermittently slow site warns once. Pausing or removing the monitor also clears it.
+//! - Both notifications are deferred while an incident is open.
 //!
 //! # Certificates and domains
-//! - Results of TLS and domain checks carry an expiration date. Each date and threshold warns once,
-//!   whichever region reports it. If several thresholds are reached at once, only the shortest warns.
+//! Results of TLS and domain checks carry an expiration date. Each date and threshold warns once,
+//! whichever region reports it. If several thresholds are reached together, only the shortest
+//! warns.
 //!
-//! Votes, status and uptime stay as they are.
+//! Warnings do not affect votes, status or uptime.
 
 use std::time::Duration;
 
@@ -23,13 +25,14 @@ use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 use crate::warning::{DegradedWarning, Warning, WarningAbout};
 
-/// So many intervals without slow answers are their end.
+/// The number of intervals without slow responses that clears a warning.
 const CLEAR_INTERVALS: u32 = 5;
-/// The end of slow answers takes at least this long.
+/// The minimum time without slow responses that clears a warning.
 const CLEAR_MIN: Duration = Duration::from_secs(60);
 
 impl MonitorState {
-    /// The channels that a warning was told to, before it is committed: they hear of its end.
+    /// Records the channels that received a warning, so that they are notified when it clears. Call
+    /// it before committing the warning.
     pub fn warned(&mut self, warning: &Warning, channels: impl IntoIterator<Item = ChannelId>) {
         let open = self.durable.warned.degraded.as_mut();
         if let Some(open) = open.filter(|open| open.id == warning.id) {
@@ -39,7 +42,7 @@ impl MonitorState {
         }
     }
 
-    /// The same of one that a silence had held back.
+    /// Like `warned`, for a notification that a silence had delayed.
     pub fn warned_late(&mut self, id: WarningId, channel: ChannelId) {
         let open = self.durable.warned.degraded.as_mut();
         if let Some(open) = open.filter(|open| open.id == id && !open.told.contains(&channel)) {
@@ -60,7 +63,7 @@ impl MonitorState {
             }
     }
 
-    /// Warns of slow answers, or says that they are over.
+    /// Raises or clears the warning about slow responses.
     pub(super) fn warn_of_latency(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if self.activity != Activity::Active {
             let (code, text) = match self.activity {
@@ -93,7 +96,7 @@ impl MonitorState {
         }
     }
 
-    /// When the end of slow answers is due.
+    /// When the warning about slow responses clears.
     pub(super) fn degraded_clears_at(&self) -> Option<Time> {
         Some(self.fast_since? + self.clears_after())
     }

@@ -10,24 +10,23 @@ use crate::monitor::draft::cut;
 use crate::name::Name;
 use crate::problem::Problems;
 
-/// Most unknown names that are reported for one list.
+/// The maximum number of unknown names reported for one list.
 const UNKNOWN_SHOWN_MAX: usize = 2 * PARENTS_MAX;
 /// The Jaro-Winkler similarity above which a name is suggested.
 const SIMILARITY_MIN: f64 = 0.8;
 
 /// The monitors and heartbeats that a draft can depend on.
 pub trait Candidates: fmt::Debug {
-    /// Finds one by ID or name.
+    /// Finds a candidate by ID or name.
     fn find(&self, reference: &str) -> Option<MonitorId>;
 
-    /// The name of one.
     fn name(&self, id: MonitorId) -> Option<Name>;
 
     /// The names to suggest for a misspelled one.
     fn suggestions(&self) -> Vec<&Name>;
 }
 
-/// What the parents of a draft are validated against.
+/// The context for validating a draft's parents.
 #[derive(Clone, Copy, Debug)]
 pub struct Scope<'a> {
     /// The possible parents.
@@ -41,7 +40,7 @@ pub struct Scope<'a> {
 /// Returns the distinct parents of the draft that is named `own`. Blank entries are ignored. Without
 /// a scope, the entries must be IDs, and are not looked up.
 pub fn check_parents(
-    given: &[String],
+    references: &[String],
     own: Option<&Name>,
     scope: Option<Scope<'_>>,
     problems: &mut Problems,
@@ -54,7 +53,7 @@ pub fn check_parents(
     let mut parents = Vec::new();
     let (mut known, mut unknown) = (BTreeSet::new(), BTreeSet::new());
     let mut lists_itself = false;
-    let entries = given.iter().flat_map(|entry| entry.split(','));
+    let entries = references.iter().flat_map(|entry| entry.split(','));
     for text in entries.map(str::trim).filter(|text| !text.is_empty()) {
         if is_own(text) {
             lists_itself = true;

@@ -7,7 +7,7 @@ use super::{FIELD, Graph, LEVELS_MAX};
 use crate::id::MonitorId;
 use crate::problem::Problem;
 
-/// Most names that a message lists before it abbreviates a cycle.
+/// The maximum number of names that a message lists for a cycle.
 const NAMES_SHOWN_MAX: usize = 20;
 
 /// A rule that a graph breaks. In both lists, each entry depends on the next.

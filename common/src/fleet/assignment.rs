@@ -1,30 +1,28 @@
-//! Who checks what: up to [`REPLICAS`] agents of each assigned region, chosen by rendezvous
-//! hashing, so that an agent that comes or goes moves only its own share.
+//! Assigns each monitor to up to [`REPLICAS`] agents per region. Rendezvous hashing ensures that an
+//! agent that joins or leaves moves only its own monitors.
 
 use crate::id::{AgentId, MonitorId};
 use crate::identity::h;
 use crate::time::Time;
 use std::time::Duration;
 
-/// How many agents of a region check one monitor, where the region has as many: with two, the
-/// loss of one leaves no gap, and the targets see no more than twice the checks.
+/// The maximum number of agents per region that check a monitor. With two, losing one leaves no
+/// gap, and the load on the target only doubles.
 pub const REPLICAS: usize = 2;
 
-/// How long a lost agent keeps its share: as long as its votes may count.
+/// How long a disconnected agent keeps its monitors: as long as its votes count.
 pub const KEEPS_SHARE: Duration = Duration::from_secs(60);
 
-/// An agent as far as the choice cares.
+/// An agent to which monitors might be assigned.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Candidate {
-    /// Its id.
     pub agent: AgentId,
-    /// Since when it has had no session; `None` while it has one.
+    /// When the agent disconnected, or `None` while it is connected.
     pub lost_since: Option<Time>,
 }
 
-/// The agents of one region that may be chosen: those with a session or without one for less than
-/// [`KEEPS_SHARE`]; where there is none such, those seen last, so that somebody holds the monitors
-/// when they come back.
+/// A region's agents that are connected, or disconnected for less than [`KEEPS_SHARE`]. Falls back
+/// to the most recently seen, so that the monitors are still assigned when those reconnect.
 #[must_use]
 pub fn eligible(candidates: &[Candidate], now: Time) -> Vec<AgentId> {
     let present = |c: &&Candidate| c.lost_since.is_none_or(|at| now.since(at) < KEEPS_SHARE);
@@ -38,7 +36,7 @@ pub fn eligible(candidates: &[Candidate], now: Time) -> Vec<AgentId> {
     chosen
 }
 
-/// The agents, of those eligible in one region, that check `monitor`; sorted.
+/// Chooses the agents for `monitor` from a region's eligible ones. The result is sorted.
 #[must_use]
 pub fn choose(monitor: MonitorId, eligible: &[AgentId]) -> Vec<AgentId> {
     if eligible.len() <= REPLICAS {

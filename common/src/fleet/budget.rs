@@ -9,21 +9,21 @@ use std::time::Duration;
 
 use crate::id::AgentId;
 
-/// How much may be asked at once, and how fast the allowance grows again.
+/// The parameters of a token bucket.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate {
-    /// Runs at once.
+    /// The capacity, in checks.
     pub burst: f64,
-    /// Runs a second.
+    /// The refill rate, in checks per second.
     pub per_second: f64,
 }
 
-/// Per agent, whatever the targets.
+/// The limit per agent, across all targets.
 pub const PER_AGENT: Rate = Rate {
     burst: 50.0,
     per_second: 20.0,
 };
-/// Per agent and target host.
+/// The limit per agent and target host.
 pub const PER_HOST: Rate = Rate {
     burst: 10.0,
     per_second: 2.0,
@@ -32,7 +32,7 @@ pub const PER_HOST: Rate = Rate {
 /// recovery. It regains one per interval, and at least one per [`REGAIN_WITHIN`].
 pub(crate) const PER_MONITOR: u32 = 4;
 const REGAIN_WITHIN: Duration = Duration::from_secs(60);
-/// Most hosts remembered; when more are asked the full buckets are forgotten first.
+/// The number of host buckets at which the full ones are evicted.
 pub const HOSTS_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +73,7 @@ impl Default for Budgets {
 }
 
 impl Budgets {
-    /// Full buckets of these rates.
+    /// All buckets start full.
     #[must_use]
     pub fn new(per_agent: Rate, per_host: Rate) -> Self {
         Self {
@@ -85,29 +85,29 @@ impl Budgets {
         }
     }
 
-    /// Takes `runs` from both buckets, or nothing and counts a refusal. Runs of one request start
-    /// at least a second apart, so a request for more than a full bucket is no burst: it is granted
-    /// by a full one, which then owes the rest.
+    /// Takes `runs` tokens from both buckets, or takes none and counts a rejection. A request's
+    /// checks start at least a second apart, so a full bucket grants even an oversized request and
+    /// goes into debt.
     pub fn take(&mut self, agent: AgentId, host: &str, runs: u32, now: Duration) -> bool {
         let runs = f64::from(runs);
         self.make_room(now);
-        let of_agent = self
+        let agent_bucket = self
             .agents
             .entry(agent)
             .or_insert_with(|| Bucket::full(self.per_agent, now));
-        of_agent.refill(self.per_agent, now);
-        let of_host = self
+        agent_bucket.refill(self.per_agent, now);
+        let host_bucket = self
             .hosts
             .entry((agent, host.into()))
             .or_insert_with(|| Bucket::full(self.per_host, now));
-        of_host.refill(self.per_host, now);
+        host_bucket.refill(self.per_host, now);
         let is_short = |bucket: &Bucket, rate: Rate| bucket.left < runs.min(rate.burst);
-        if is_short(of_agent, self.per_agent) || is_short(of_host, self.per_host) {
+        if is_short(agent_bucket, self.per_agent) || is_short(host_bucket, self.per_host) {
             self.refused += 1;
             return false;
         }
-        of_agent.left -= runs;
-        of_host.left -= runs;
+        agent_bucket.left -= runs;
+        host_bucket.left -= runs;
         true
     }
 
@@ -117,7 +117,7 @@ impl Budgets {
         self.hosts.retain(|(agent, _), _| !agents.contains(agent));
     }
 
-    /// Refusals so far.
+    /// The number of rejected requests.
     #[must_use]
     pub const fn refused(&self) -> u64 {
         self.refused
@@ -135,7 +135,7 @@ impl Budgets {
     }
 }
 
-/// What the agents of one monitor have used of their allowance: when each is complete again.
+/// One monitor's allowance per agent, stored as the time at which it is fully replenished.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Allowance(Vec<(AgentId, Duration)>);

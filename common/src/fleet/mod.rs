@@ -1,5 +1,5 @@
-//! The fleet: agents, who of them checks what, how often they may be asked, which regions have
-//! none or cannot be trusted, and which monitors nobody can judge.
+//! Logic that spans agents and regions: monitor assignment, confirmation check budgets, and system
+//! incidents for lost or quarantined regions and for monitors that cannot be evaluated.
 
 pub mod assignment;
 pub mod budget;

@@ -8,7 +8,7 @@ use crate::time::Time;
 
 /// All agents share one incident, because a large outage overloads them together.
 pub const ABOUT: &str = "agents";
-/// What an operator can do.
+/// The hint for operators.
 pub const REMEDY: &str = "raise the open file limit (`ulimit -Hn`), the memory limit or, if it is set, \
     `--checks`; shorter timeouts also help";
 

@@ -28,9 +28,8 @@ const SAME_OUTAGE: Duration = crate::session::coordinator::PULSE;
 /// An agent of a region that has not been revoked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Member {
-    /// The agent's ID.
     pub agent: AgentId,
-    /// When it connected for the first time.
+    /// When the agent first connected.
     pub first_seen: Time,
     /// When it disconnected, or `None` while it is connected.
     pub lost_since: Option<Time>,

@@ -1,8 +1,7 @@
-//! Regions without agents: a region with assigned monitors and no agent for [`LOST_AFTER`] is one
-//! system incident, whether or not a monitor fell below its floor.
+//! Detects regions without agents. A region that has monitors but no agent for [`LOST_AFTER`] gets
+//! one system incident, whether or not its monitors can still reach a quorum.
 //!
-//! After a start of the coordinator agents need a moment to come back, so nothing is said for the
-//! first [`WARM_UP`].
+//! Nothing is reported during the [`WARM_UP`] after startup, while agents reconnect.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,33 +9,31 @@ use std::time::Duration;
 use crate::name::Region;
 use crate::time::Time;
 
-/// How long a region may be without an agent before that is an incident.
+/// How long a region can have no agent before an incident opens.
 pub const LOST_AFTER: Duration = Duration::from_secs(60);
-/// How long after a start nothing is said.
+/// How long reports are suppressed after startup.
 pub const WARM_UP: Duration = Duration::from_secs(90);
 
-/// What happened in a region.
+/// A change in a region.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Input {
-    /// This many agents have a session now.
+    /// The new number of connected agents.
     Agents(u32),
-    /// This many monitors that are not paused are assigned now.
+    /// The new number of assigned monitors, excluding paused ones.
     Monitors(u32),
 }
 
-/// What must follow.
+/// A change for the caller to make to a region's incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Effect {
     /// The region is lost: open its incident.
     Lost {
-        /// Which.
         region: Region,
-        /// Since when no agent has had a session.
+        /// When the last agent disconnected.
         since: Time,
     },
-    /// An agent is back, or nothing is assigned any more: close it.
+    /// An agent has connected, or no monitors remain: resolve the incident.
     Back {
-        /// Which.
         region: Region,
     },
 }
@@ -49,7 +46,7 @@ struct Seen {
     said: bool,
 }
 
-/// Which regions have agents.
+/// Tracks which regions have connected agents.
 #[derive(Debug)]
 pub struct Presence {
     quiet_until: Time,
@@ -57,9 +54,9 @@ pub struct Presence {
 }
 
 impl Presence {
-    /// Starts at `now`; `said` are the regions whose incident is open from before.
+    /// `reported` lists the regions that already have an open incident.
     #[must_use]
-    pub fn new(now: Time, said: impl IntoIterator<Item = Region>) -> Self {
+    pub fn new(now: Time, reported: impl IntoIterator<Item = Region>) -> Self {
         let known = |region| {
             (
                 region,
@@ -72,50 +69,49 @@ impl Presence {
         };
         Self {
             quiet_until: now + WARM_UP,
-            regions: said.into_iter().map(known).collect(),
+            regions: reported.into_iter().map(known).collect(),
         }
     }
 
-    /// The wall clock was set forward by so many milliseconds: what is held goes with it, so that no
-    /// region is lost early.
+    /// Shifts all timestamps after a wall clock step, so that no region is reported early.
     pub fn clock_set(&mut self, by_millis: i64) {
         self.quiet_until = self.quiet_until.moved(by_millis);
-        for seen in self.regions.values_mut() {
-            seen.empty_since = seen.empty_since.map(|at| at.moved(by_millis));
+        for state in self.regions.values_mut() {
+            state.empty_since = state.empty_since.map(|at| at.moved(by_millis));
         }
     }
 
-    /// Takes what happened in a region.
+    /// Applies a change in a region.
     pub fn on(&mut self, region: &Region, input: Input, now: Time) -> Vec<Effect> {
-        let seen = self.regions.entry(region.clone()).or_default();
+        let state = self.regions.entry(region.clone()).or_default();
         match input {
-            Input::Agents(count) => seen.agents = count,
-            Input::Monitors(count) => seen.monitors = count,
+            Input::Agents(count) => state.agents = count,
+            Input::Monitors(count) => state.monitors = count,
         }
-        if seen.agents > 0 {
-            seen.empty_since = None;
-        } else if seen.empty_since.is_none() {
-            seen.empty_since = Some(now);
+        if state.agents > 0 {
+            state.empty_since = None;
+        } else if state.empty_since.is_none() {
+            state.empty_since = Some(now);
         }
         self.due(now)
     }
 
-    /// What time alone brings.
+    /// Returns the effects that are due at `now`.
     pub fn due(&mut self, now: Time) -> Vec<Effect> {
         let mut effects = Vec::new();
-        for (region, seen) in &mut self.regions {
-            let quiet = now < self.quiet_until;
-            let since = seen.empty_since.filter(|_| seen.monitors > 0);
+        for (region, state) in &mut self.regions {
+            let is_warming_up = now < self.quiet_until;
+            let since = state.empty_since.filter(|_| state.monitors > 0);
             match since {
-                Some(since) if !seen.said && !quiet && now.since(since) >= LOST_AFTER => {
-                    seen.said = true;
+                Some(since) if !state.said && !is_warming_up && now.since(since) >= LOST_AFTER => {
+                    state.said = true;
                     effects.push(Effect::Lost {
                         region: region.clone(),
                         since,
                     });
                 }
-                None if seen.said && (seen.agents > 0 || !quiet) => {
-                    seen.said = false;
+                None if state.said && (state.agents > 0 || !is_warming_up) => {
+                    state.said = false;
                     effects.push(Effect::Back {
                         region: region.clone(),
                     });
@@ -126,16 +122,16 @@ impl Presence {
         effects
     }
 
-    /// When time alone may bring something.
+    /// When to call `due` next.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        let waits = |seen: &Seen| {
-            let since = seen
+        let deadline = |state: &Seen| {
+            let since = state
                 .empty_since
-                .filter(|_| seen.monitors > 0 && !seen.said)?;
+                .filter(|_| state.monitors > 0 && !state.said)?;
             Some((since + LOST_AFTER).max(self.quiet_until))
         };
-        self.regions.values().filter_map(waits).min()
+        self.regions.values().filter_map(deadline).min()
     }
 }
 

@@ -1,10 +1,11 @@
-//! Regions whose own network is broken. Each is one system incident, `region_quarantined`.
+//! Detects regions whose own network is broken. Each gets a `region_quarantined` system incident.
 //!
-//! - A region is *quarantined* when many of its monitors begin to fail together while the other regions see them up.
-//!   It abstains then (`decide::outvoted`).
-//! - A region is *blind* when all its agents say so. They abstain by themselves; here it is only told.
+//! - A region is *quarantined* when many of its monitors start failing together while other regions
+//!   report them as up. It then abstains (`decide::outvoted`).
+//! - A region is *blind* when none of its agents can reach their reference targets. The agents
+//!   abstain on their own, so this module only reports it.
 //!
-//! Times are monotonic, but for those of failures, which are compared with each other alone.
+//! Times are monotonic, except failure times, which are compared only with each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,24 +17,24 @@ use crate::time::Time;
 
 const SURE_AFTER: Duration = Duration::from_secs(60);
 
-/// When a quarantine begins and ends.
+/// The thresholds for starting and ending a quarantine.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Thresholds {
-    /// Failures count together that began within this.
+    /// Failures count together if they began within this window.
     pub window: Duration,
-    /// It begins above this share of the region's monitors.
+    /// A quarantine starts if more than this percentage of the region's monitors fail.
     pub begin_percent: usize,
-    /// Fewer monitors say too little.
+    /// The minimum number of failing monitors.
     pub monitors_min: usize,
-    /// Fewer hosts may have blocked the region.
+    /// The minimum number of failing hosts. A few hosts may simply have blocked the region.
     pub hosts_min: usize,
-    /// At most one of so many regions is quarantined.
+    /// At most one in this many regions is quarantined.
     pub one_in: usize,
-    /// It ends below this share.
+    /// A quarantine ends if less than this percentage fails.
     pub end_percent: usize,
-    /// How long the share must have been so low.
+    /// How long failures must stay below `end_percent`.
     pub end_after: Duration,
-    /// How long a region is blind before people are told.
+    /// How long a region must be blind before an incident opens.
     pub blind_after: Duration,
 }
 
@@ -52,30 +53,30 @@ impl Default for Thresholds {
     }
 }
 
-/// How a region with monitors stands.
+/// The current observations of a region that has monitors.
 #[derive(Clone, Debug, Default)]
 pub struct Seen<'a> {
-    /// Its monitors that are not paused.
+    /// The number of monitors, excluding paused ones.
     pub monitors: usize,
-    /// Those that fail there while the other regions see them up.
+    /// The monitors that fail here while other regions report them as up.
     pub failures: Vec<Failing<'a>>,
-    /// The best that one of its agents has; `None` without agents.
+    /// The best connectivity among the agents, or `None` without agents.
     pub sight: Option<Sight>,
 }
 
-/// Whether an agent reaches its references.
+/// An agent's connectivity to its reference targets.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Sight {
-    /// It says that it does not.
+    /// The agent cannot reach them.
     Blind,
-    /// It may have just started, and have had no check time out yet.
+    /// The agent connected recently, so its checks may not have timed out yet.
     Unsure,
-    /// It has no complaint.
+    /// The agent reports no connectivity problem.
     Sees,
 }
 
 impl Sight {
-    /// Of an agent that has been connected for so long and reports these faults.
+    /// Classifies an agent by its reported faults and how long it has been connected.
     #[must_use]
     pub fn of(faults: &[Reason], connected: Duration) -> Self {
         if faults
@@ -94,22 +95,21 @@ impl Sight {
 /// A monitor that fails in one region.
 #[derive(Clone, Copy, Debug)]
 pub struct Failing<'a> {
-    /// Its name.
     pub name: &'a str,
     /// The host of its target.
     pub host: &'a str,
-    /// Since when.
+    /// When the failure began.
     pub since: Time,
 }
 
-/// What the incident of a region is to say from now on.
+/// The new state of a region's incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Effect {
-    /// It is quarantined for these monitors.
+    /// The region is quarantined because of these monitors.
     Quarantined(Vec<String>),
-    /// It has been blind for so long.
+    /// The region has been blind for this long.
     Blind(Duration),
-    /// Nothing: it closes.
+    /// Resolve the incident.
     Over,
 }
 
@@ -121,7 +121,7 @@ enum Trust {
     Quarantined {
         listed: BTreeSet<String>,
     },
-    /// A quarantine was lifted by hand: nothing opens until the region was well once.
+    /// The quarantine was lifted manually. No incident opens until the region has been healthy.
     Dismissed,
 }
 
@@ -132,7 +132,7 @@ struct RegionState {
     calm_since: Option<Duration>,
 }
 
-/// Which regions are trusted.
+/// Tracks which regions are quarantined or blind.
 #[derive(Debug)]
 pub struct Quarantine {
     thresholds: Thresholds,
@@ -140,7 +140,7 @@ pub struct Quarantine {
 }
 
 impl Quarantine {
-    /// Goes on from the open incidents.
+    /// Restores the state from the open incidents.
     pub fn new<'a>(thresholds: Thresholds, incidents: impl Iterator<Item = &'a Incident>) -> Self {
         let state = |incident: &Incident| {
             let (region, facts) = region_of(incident)?;
@@ -159,7 +159,7 @@ impl Quarantine {
             ))
         };
         let regions = incidents
-            .filter(|one| one.is_open())
+            .filter(|it| it.is_open())
             .filter_map(state)
             .collect();
         Self {
@@ -168,7 +168,7 @@ impl Quarantine {
         }
     }
 
-    /// The regions that abstain, sorted.
+    /// The quarantined regions, sorted.
     #[must_use]
     pub fn regions(&self) -> Vec<Region> {
         let quarantined = self
@@ -178,16 +178,16 @@ impl Quarantine {
         quarantined.map(|(region, _)| region.clone()).collect()
     }
 
-    /// Whether people were told that a region is blind or quarantined.
+    /// Whether a region has been reported as blind or quarantined.
     #[must_use]
     pub fn is_told(&self, region: &Region) -> bool {
         let trust = self.regions.get(region).map(|state| &state.trust);
         matches!(trust, Some(Trust::Blind | Trust::Quarantined { .. }))
     }
 
-    /// A system incident was closed by hand; if it was a quarantine, that region votes again.
+    /// Lifts a quarantine whose incident was resolved manually.
     pub fn dismiss(&mut self, incident: &Incident) {
-        // A blind region stays `Blind`, which is told only once.
+        // A blind region stays `Blind`, so that it is reported only once.
         if let Some((region, _)) = region_of(incident)
             && !is_about_blindness(incident)
         {
@@ -195,25 +195,25 @@ impl Quarantine {
         }
     }
 
-    /// Takes all regions that have monitors.
+    /// Evaluates the observations, which must cover every region that has monitors.
     pub fn on(
         &mut self,
-        seen: BTreeMap<&Region, Seen<'_>>,
+        observed: BTreeMap<&Region, Seen<'_>>,
         now: Duration,
     ) -> Vec<(Region, Effect)> {
         let gone = self
             .regions
-            .extract_if(.., |region, _| !seen.contains_key(region));
+            .extract_if(.., |region, _| !observed.contains_key(region));
         let mut effects: Vec<_> = gone.map(|(region, _)| (region, Effect::Over)).collect();
-        let most = seen.len() / self.thresholds.one_in;
-        for (region, seen) in seen {
+        let max_quarantined = observed.len() / self.thresholds.one_in;
+        for (region, observed) in observed {
             let others = self
                 .regions()
                 .iter()
                 .filter(|other| *other != region)
                 .count();
             let state = self.regions.entry(region.clone()).or_default();
-            let effect = state.on(seen, others < most, &self.thresholds, now);
+            let effect = state.on(observed, others < max_quarantined, &self.thresholds, now);
             effects.extend(effect.map(|effect| (region.clone(), effect)));
         }
         effects
@@ -223,28 +223,28 @@ impl Quarantine {
 impl RegionState {
     fn on(
         &mut self,
-        mut seen: Seen<'_>,
-        has_room: bool,
+        mut observed: Seen<'_>,
+        is_within_limit: bool,
         limits: &Thresholds,
         now: Duration,
     ) -> Option<Effect> {
-        // Without agents nothing fails there, but silence ends nothing.
-        let is_calm =
-            seen.sight.is_some() && seen.failures.len() * 100 < seen.monitors * limits.end_percent;
-        self.calm_since = is_calm.then(|| self.calm_since.unwrap_or(now));
+        // A region without agents has no failures, but that does not make it healthy.
+        let is_healthy =
+            observed.sight.is_some() && observed.failures.len() * 100 < observed.monitors * limits.end_percent;
+        self.calm_since = is_healthy.then(|| self.calm_since.unwrap_or(now));
         self.blind_since =
-            (seen.sight == Some(Sight::Blind)).then(|| self.blind_since.unwrap_or(now));
+            (observed.sight == Some(Sight::Blind)).then(|| self.blind_since.unwrap_or(now));
         let is_over = self
             .calm_since
             .is_some_and(|since| now >= since + limits.end_after);
         let blind_for = self.blind_since.map(|since| now.saturating_sub(since));
-        let may_begin = has_room && matches!(self.trust, Trust::Trusted | Trust::Blind);
-        let begins = may_begin && fail_together(&mut seen, limits);
-        let names = seen.failures.iter().map(|one| one.name);
+        let may_begin = is_within_limit && matches!(self.trust, Trust::Trusted | Trust::Blind);
+        let begins = may_begin && fail_together(&mut observed, limits);
+        let names = observed.failures.iter().map(|it| it.name);
         let (trust, effect) = match (&mut self.trust, blind_for) {
-            (Trust::Dismissed, _) if is_calm => (Trust::Trusted, None),
-            (Trust::Quarantined { listed }, _) if has_room && !is_over => {
-                // The list only grows: the last message says what the incident was about.
+            (Trust::Dismissed, _) if is_healthy => (Trust::Trusted, None),
+            (Trust::Quarantined { listed }, _) if is_within_limit && !is_over => {
+                // The list only grows, so that the resolution covers every affected monitor.
                 let before = listed.len();
                 for name in names {
                     if !listed.contains(name) {
@@ -265,7 +265,7 @@ impl RegionState {
                 (Trust::Blind, Some(Effect::Blind(lasted)))
             }
             (Trust::Quarantined { .. }, _) => (Trust::Trusted, Some(Effect::Over)),
-            (Trust::Blind, _) if seen.sight == Some(Sight::Sees) => {
+            (Trust::Blind, _) if observed.sight == Some(Sight::Sees) => {
                 (Trust::Trusted, Some(Effect::Over))
             }
             (Trust::Trusted | Trust::Blind | Trust::Dismissed, _) => return None,
@@ -276,16 +276,16 @@ impl RegionState {
 }
 
 /// Whether enough failures, on enough hosts, began within one window.
-fn fail_together(seen: &mut Seen<'_>, limits: &Thresholds) -> bool {
-    let needed = (seen.monitors * limits.begin_percent / 100 + 1).max(limits.monitors_min);
-    seen.failures.sort_unstable_by_key(|one| one.since);
-    // Where in the window each host fails last.
+fn fail_together(observed: &mut Seen<'_>, limits: &Thresholds) -> bool {
+    let needed = (observed.monitors * limits.begin_percent / 100 + 1).max(limits.monitors_min);
+    observed.failures.sort_unstable_by_key(|it| it.since);
+    // The index of each host's last failure in the window.
     let mut hosts = BTreeMap::new();
     let mut first = 0;
-    for (last, failing) in seen.failures.iter().enumerate() {
+    for (last, failing) in observed.failures.iter().enumerate() {
         hosts.insert(failing.host, last);
-        while seen.failures[first].since + limits.window < failing.since {
-            let host = seen.failures[first].host;
+        while observed.failures[first].since + limits.window < failing.since {
+            let host = observed.failures[first].host;
             if hosts[host] == first {
                 hosts.remove(host);
             }
@@ -306,7 +306,7 @@ pub fn quarantined_region(incident: &Incident) -> Option<Region> {
     (!is_about_blindness(incident)).then_some(region)
 }
 
-/// The incident of a quarantined region names it; that of a blind one does not.
+/// Only the incident of a quarantined region lists the region in `named`.
 fn is_about_blindness(incident: &Incident) -> bool {
     incident.named.is_empty()
 }
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn it_takes_more_than_30_percent_5_monitors_and_3_hosts_within_a_minute() {
-        let begins = |mut seen| fail_together(&mut seen, &Thresholds::default());
+        let begins = |mut observed| fail_together(&mut observed, &Thresholds::default());
         assert!(begins(failing(5, 16, 3, 15)));
         assert!(!begins(failing(5, 16, 3, 16)));
         assert!(!begins(failing(4, 4, 3, 0)));
@@ -355,10 +355,10 @@ mod tests {
         let regions = ["ap", "eu", "us"].map(|name| Region::parse(name).unwrap());
         let mut quarantine = Quarantine::new(Thresholds::default(), [].iter());
         let mut look = |at, counts: [i64; 3]| {
-            let seen = regions
+            let observed = regions
                 .iter()
                 .zip(counts.map(|count| failing(count, 20, 3, 0)));
-            quarantine.on(seen.collect(), Duration::from_secs(at));
+            quarantine.on(observed.collect(), Duration::from_secs(at));
             quarantine.regions()
         };
         for (at, count) in [(0, 9), (10, 2), (400, 1), (699, 1)] {

@@ -33,9 +33,9 @@ const DELAY_MAX: Duration = PULSE.saturating_mul(PULSES_MISSED);
 /// What one keepalive shows about an agent's clock.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Reading {
-    /// It is ahead by at least this many milliseconds, or behind if the number is negative.
+    /// The clock is ahead by at least this many milliseconds, or behind if negative.
     Skewed(i64),
-    /// It agrees with the coordinator's.
+    /// The clock agrees with the coordinator's.
     InSync,
     /// The keepalive was delayed, or the skew is close to the limit.
     Inconclusive,
@@ -44,10 +44,10 @@ pub enum Reading {
 impl Reading {
     /// Evaluates a keepalive that arrived at `now`.
     #[must_use]
-    pub fn of(pulse: &Pulse, now: Time) -> Self {
-        let report = pulse.health.clock;
-        let theirs = report.map_or(pulse.clock, |report| report.system_time);
-        let lower = theirs.as_millis().saturating_sub(now.as_millis());
+    pub fn of(keepalive: &Pulse, now: Time) -> Self {
+        let report = keepalive.health.clock;
+        let agent_time = report.map_or(keepalive.clock, |report| report.system_time);
+        let lower = agent_time.as_millis().saturating_sub(now.as_millis());
         let upper = report.map(|report| report.lead_millis);
         if lower > millis(TOLERATED) {
             Self::Skewed(lower)

@@ -1,5 +1,5 @@
-//! System incidents: what is wrong with Vigilmon itself. One open at most for each cause; they
-//! open and close by what their cause says, without votes.
+//! Opens and updates system incidents, which report problems with Vigilmon itself. They involve no
+//! votes, and each cause has at most one open incident.
 
 use crate::id::{Epoch, ProjectId};
 use crate::identity::system_incident_id;
@@ -10,32 +10,31 @@ use crate::monitor::Severity;
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
-/// What an incident is opened for.
+/// The cause of a system incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cause {
-    /// The sort of trouble.
+    /// The type of problem.
     pub code: ReasonCode,
-    /// What has it: a region, a channel's name.
+    /// The subject, such as the name of a region or channel.
     pub about: String,
-    /// One line for people.
+    /// A one-line description.
     pub summary: String,
-    /// Names of what it affects, the worst first; the incident keeps [`AFFECTED_MAX`] of them.
+    /// The names of the affected objects, worst first. The incident keeps [`AFFECTED_MAX`] of them.
     pub affected: Vec<String>,
-    /// Since when it has been so.
+    /// When the problem began.
     pub since: Time,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
 impl Cause {
-    /// Tells causes apart: `region_lost:us-east`.
+    /// The unique key of this cause, such as `region_lost:us-east`.
     #[must_use]
     pub fn key(&self) -> String {
         project_key(self.project, self.code, &self.about)
     }
 }
 
-/// Tells causes apart: `region_lost:us-east`.
+/// The unique key of a cause, such as `region_lost:us-east`.
 #[must_use]
 pub fn cause_key(code: ReasonCode, about: &str) -> String {
     format!("{code}:{about}")
@@ -50,7 +49,7 @@ pub fn project_key(project: ProjectId, code: ReasonCode, about: &str) -> String 
     }
 }
 
-/// The cause's key of a system incident.
+/// The key of a system incident's cause.
 #[must_use]
 pub fn key_of(incident: &Incident) -> Option<String> {
     match &incident.subject {
@@ -63,7 +62,7 @@ pub fn key_of(incident: &Incident) -> Option<String> {
     }
 }
 
-/// Opens the cause's next incident; `incidents` are those that it had so far.
+/// Opens a new incident in the cause's log.
 pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) -> Box<Incident> {
     let id = system_incident_id(epoch, &cause.key(), incidents.next_generation());
     let reason = Reason::new(cause.code, cause.summary.as_str());
@@ -81,8 +80,8 @@ pub fn open(incidents: &mut IncidentLog, cause: Cause, epoch: Epoch, now: Time) 
     incidents.begin(incident, None, now)
 }
 
-/// The cause has grown or shrunk: the incident says so from now on, without a transition. Whether
-/// that changes anything.
+/// Updates an incident's summary and affected objects without a transition. Returns whether it
+/// changed.
 pub fn revise(incident: &mut Incident, cause: Cause) -> bool {
     let Subject::System(facts) = &mut incident.subject else {
         return false;
@@ -98,16 +97,15 @@ pub fn revise(incident: &mut Incident, cause: Cause) -> bool {
     true
 }
 
-/// When the newest incident with this cause ended because the cause did; `None` where the newest one
-/// that ended was closed by hand.
+/// When the last resolved incident with this code recovered. `None` if it was resolved manually.
 #[must_use]
 pub fn last_recovery<'a>(
     all: impl Iterator<Item = &'a Incident>,
     code: ReasonCode,
 ) -> Option<Time> {
-    let own =
-        all.filter(|one| matches!(one.subject, Subject::System(_)) && one.reason.code == code);
-    let last = own.max_by_key(|one| one.resolved_at)?;
+    let matching =
+        all.filter(|it| matches!(it.subject, Subject::System(_)) && it.reason.code == code);
+    let last = matching.max_by_key(|it| it.resolved_at)?;
     last.resolved_at
         .filter(|_| last.resolution == Some(Resolution::Recovered))
 }

@@ -1,10 +1,10 @@
-//! Monitors without a verdict although their agents are connected: a resolver is silent, a policy
-//! denies the address, an agent does not know the kind of check. Nobody would be told that the
-//! target went down, so people are told that Vigilmon cannot see it.
+//! Reports monitors that cannot be evaluated although their agents are connected, for example
+//! because of an unresponsive resolver, a denied address or an unsupported check type. An outage of
+//! such a monitor would otherwise go unnoticed.
 //!
-//! All such monitors make one system incident. Which votes are missing because a region has no
-//! agent is the business of [`super::presence`]: a monitor that those would give a verdict is not
-//! listed here. If it is down in its other regions, [`outages`] reports it.
+//! All such monitors share one system incident. A monitor that lacks a verdict only because regions
+//! have no agent is left to [`super::presence`]. If it is down in its other regions, [`outages`]
+//! reports it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,48 +23,48 @@ use crate::time::Time;
 
 pub mod outages;
 
-/// How long a monitor may lack a verdict before people are told.
+/// How long a monitor may lack a verdict before it is reported.
 pub const TOLD_AFTER: Duration = Duration::from_secs(5 * 60);
-/// What the incident is about.
+/// The subject of the incident.
 pub const ABOUT: &str = "monitors";
-/// Reasons that the incident tells apart; the list of monitors has all names.
+/// The maximum number of distinct reasons in the summary.
 const REASONS_MAX: usize = 3;
-/// Monitors named beside each reason.
+/// The maximum number of monitor names per reason.
 const NAMES_MAX: usize = 5;
-/// Characters of a reason: with all reasons and names, a line that chat services show whole.
+/// The maximum length of a reason in characters, so that chat services show the whole summary.
 const REASON_MAX: usize = 160;
 
 /// Whether a monitor lacks a verdict only because regions have no agent.
 #[must_use]
 pub fn lacks_agents(view: &View, has_agent: impl Fn(&Region) -> bool) -> bool {
-    let could = |r: &&RegionView| has_vote(r) || !has_agent(&r.region);
+    let could_vote = |r: &&RegionView| has_vote(r) || !has_agent(&r.region);
     view.status == Status::Unknown
-        && view.regions.iter().filter(could).count() >= usize::from(view.required)
+        && view.regions.iter().filter(could_vote).count() >= usize::from(view.required)
 }
 
-/// Whether blindness is why a region has no vote on a monitor.
+/// Whether a region has no vote on a monitor because its agents lack connectivity.
 #[must_use]
 pub fn is_blind_in(view: &View, region: &Region) -> bool {
-    let here = view.regions.iter().find(|r| r.region == *region);
-    here.and_then(|r| r.reason.as_ref())
+    let region_view = view.regions.iter().find(|r| r.region == *region);
+    region_view.and_then(|r| r.reason.as_ref())
         .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
 }
 
-/// Says at the region of an agent that cannot check a monitor why there is no vote.
+/// Shows an agent's rejection of the monitor as the reason, if its region has no vote.
 pub fn note_reject(view: &mut View, region: &Region, reject: &Reject) {
     let mut regions = view.regions.iter_mut();
-    if let Some(here) = regions.find(|r| r.region == *region && !has_vote(r)) {
+    if let Some(region_view) = regions.find(|r| r.region == *region && !has_vote(r)) {
         let code = match reject.why {
             RejectWhy::AddressDenied => ReasonCode::AddressDenied,
             RejectWhy::Limit => ReasonCode::AgentOverload,
             RejectWhy::Unsupported | RejectWhy::Invalid => ReasonCode::AgentCapability,
         };
-        here.reason = Some(Reason::new(code, reject.text.as_str()));
-        here.because = refusal(reject);
+        region_view.reason = Some(Reason::new(code, reject.text.as_str()));
+        region_view.because = refusal(reject);
     }
 }
 
-/// Why a region has no vote whose agent refuses the monitor.
+/// Describes an agent's rejection of a monitor.
 #[must_use]
 pub fn refusal(reject: &Reject) -> String {
     format!("its agent cannot run this check: {}", reject.text)
@@ -74,20 +74,18 @@ fn has_vote(region: &RegionView) -> bool {
     matches!(region.standing, Standing::Failing | Standing::Passing)
 }
 
-/// A monitor that lacks a verdict now.
+/// A monitor that currently cannot be evaluated.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Unjudged {
-    /// Its name.
     pub name: String,
     /// Why a region with an agent has no vote.
     pub reason: String,
-    /// How long this may last before it is told.
+    /// The delay before the monitor is reported.
     pub told_after: Duration,
 }
 
 impl Unjudged {
-    /// Looks at a monitor, which is checked every `interval`. `None`: it has a verdict, or lacks
-    /// only agents.
+    /// Classifies a monitor. Returns `None` if it has a verdict, or only lacks agents.
     #[must_use]
     pub fn find(
         name: &str,
@@ -98,21 +96,21 @@ impl Unjudged {
         if view.status != Status::Unknown || lacks_agents(view, &has_agent) {
             return None;
         }
-        let silent = view.regions.iter().filter(|r| !has_vote(r));
-        let silent: Vec<_> = silent.filter(|r| has_agent(&r.region)).collect();
-        let known = silent
+        let without_vote = view.regions.iter().filter(|r| !has_vote(r));
+        let without_vote: Vec<_> = without_vote.filter(|r| has_agent(&r.region)).collect();
+        let known = without_vote
             .iter()
             .find_map(|r| r.reason.as_ref().filter(is_inconclusive));
         Some(Self {
             name: name.to_owned(),
             reason: match known {
                 Some(reason) => reason.to_string(),
-                None => silent
+                None => without_vote
                     .first()
                     .map(|r| r.because.clone())
                     .unwrap_or_default(),
             },
-            // Without a reason the results may only be on their way: one is due in each interval.
+            // Without a known reason, the next scheduled result may simply be outstanding.
             told_after: match known {
                 // The agent waits before it retries a failed lookup.
                 Some(reason) if reason.code == ReasonCode::DomainUnknown => {
@@ -132,23 +130,23 @@ fn is_inconclusive(reason: &&Reason) -> bool {
         || reason.code.as_str().starts_with("agent_")
 }
 
-/// What the incident should say.
+/// The update to apply to the incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Report {
-    /// Nothing: close it.
+    /// No monitors are affected: resolve the incident.
     Nothing,
-    /// What it said before: so soon after a start nobody knows better.
+    /// Leave the incident unchanged, because too little is known this soon after startup.
     Same,
-    /// This.
+    /// Open or update the incident.
     This {
         /// The monitors and their reasons.
         cause: Cause,
-        /// When the last of them joined; the epoch where all were there at the start.
+        /// When the last monitor was added. The epoch if all were already affected at startup.
         joined: Time,
     },
 }
 
-/// Since when monitors have lacked a verdict.
+/// Tracks how long monitors have lacked a verdict.
 #[derive(Debug)]
 pub struct Watch {
     /// The monitors that lack agents for a quorum and are down in their other regions.
@@ -160,13 +158,12 @@ pub struct Watch {
 #[derive(Clone, Copy, Debug)]
 struct Lacking {
     since: Time,
-    /// When it had lasted long enough to be told. From then on it is listed until it has a verdict,
-    /// also while its agent comes back and has not said again what is wrong.
+    /// When the reporting delay elapsed. The monitor then stays listed until it has a verdict, even
+    /// if its agent reconnects and has not yet repeated the reason.
     joined: Option<Time>,
 }
 
 impl Watch {
-    /// Starts at `now`, knowing of none.
     #[must_use]
     pub const fn new(now: Time) -> Self {
         Self {
@@ -176,7 +173,7 @@ impl Watch {
         }
     }
 
-    /// The wall clock was set forward by so many milliseconds: what is held goes with it.
+    /// Shifts all timestamps after a wall clock step.
     pub fn clock_set(&mut self, by_millis: i64) {
         self.outages.clock_set(by_millis);
         self.started = self.started.moved(by_millis);
@@ -186,43 +183,43 @@ impl Watch {
         }
     }
 
-    /// Takes all monitors that lack a verdict now.
+    /// Evaluates the complete set of monitors that lack a verdict.
     pub fn on(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Report {
         self.lacking
             .retain(|monitor, _| found.contains_key(monitor));
-        let mut lasting = Vec::new();
-        for (&monitor, one) in found {
+        let mut reportable = Vec::new();
+        for (&monitor, entry) in found {
             let fresh = Lacking {
                 since: now,
                 joined: None,
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
-            let told_at = lacking.since + one.told_after;
-            lacking.joined = lacking.joined.or((told_at <= now).then_some(told_at));
+            let report_at = lacking.since + entry.told_after;
+            lacking.joined = lacking.joined.or((report_at <= now).then_some(report_at));
             if let Some(joined) = lacking.joined {
-                // What lacked one at the start may have done so before, and been told then.
+                // A monitor without a verdict at startup may have been reported before the restart.
                 let from_start = lacking.since < self.started + WARM_UP;
                 let joined = if from_start { Time::EPOCH } else { joined };
-                lasting.push((one, lacking.since, joined));
+                reportable.push((entry, lacking.since, joined));
             }
         }
-        let Some(joined) = lasting.iter().map(|(_, _, joined)| *joined).max() else {
-            // An incident from before the start holds until each of its monitors was heard of, or
-            // could be told anew.
-            let longest = found.values().map(|one| one.told_after).max();
+        let Some(joined) = reportable.iter().map(|(_, _, joined)| *joined).max() else {
+            // An incident from before the restart stays open until each of its monitors has a
+            // verdict or could be reported again.
+            let longest = found.values().map(|entry| entry.told_after).max();
             let settled = longest.map_or(WARM_UP, |longest| TOLD_AFTER + longest);
             return match now < self.started + settled {
                 true => Report::Same,
                 false => Report::Nothing,
             };
         };
-        let since = lasting.iter().map(|(_, since, _)| *since).min();
-        let mut affected: Vec<_> = lasting.iter().map(|(one, ..)| one.name.clone()).collect();
+        let since = reportable.iter().map(|(_, since, _)| *since).min();
+        let mut affected: Vec<_> = reportable.iter().map(|(entry, ..)| entry.name.clone()).collect();
         affected.sort_unstable();
         let cause = Cause {
             code: ReasonCode::MonitorsUnjudged,
             about: ABOUT.to_owned(),
-            summary: summary(lasting.iter().map(|(one, ..)| *one)),
+            summary: summary(reportable.iter().map(|(entry, ..)| *entry)),
             affected,
             since: since.unwrap_or(now),
             project: ProjectId::DEFAULT,
@@ -232,10 +229,10 @@ impl Watch {
 }
 
 /// `2 monitors cannot be evaluated although agents are connected: no answer from the resolver (api, web)`.
-fn summary<'a>(lasting: impl Iterator<Item = &'a Unjudged>) -> String {
+fn summary<'a>(reportable: impl Iterator<Item = &'a Unjudged>) -> String {
     let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for one in lasting {
-        reasons.entry(&one.reason).or_default().push(&one.name);
+    for entry in reportable {
+        reasons.entry(&entry.reason).or_default().push(&entry.name);
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
     reasons.sort_by_key(|(_, names)| std::cmp::Reverse(names.len()));
@@ -311,7 +308,7 @@ mod tests {
     }
 
     fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
-        let one = |&(id, name, reason): &(u8, &str, &str)| {
+        let entry = |&(id, name, reason): &(u8, &str, &str)| {
             let unjudged = Unjudged {
                 name: name.to_owned(),
                 reason: reason.to_owned(),
@@ -319,7 +316,7 @@ mod tests {
             };
             (MonitorId::from_bytes([id; 16]), unjudged)
         };
-        monitors.iter().map(one).collect()
+        monitors.iter().map(entry).collect()
     }
 
     #[test]
@@ -427,9 +424,9 @@ mod tests {
         let mut api = found(&[(1, "api", "10.0.0.7 is private")]);
         watch.on(&api, at(1000));
         assert!(matches!(watch.on(&api, at(1300)), Report::This { .. }));
-        for one in api.values_mut() {
-            one.reason = "no vote yet".to_owned();
-            one.told_after = Duration::from_secs(7200);
+        for entry in api.values_mut() {
+            entry.reason = "no vote yet".to_owned();
+            entry.told_after = Duration::from_secs(7200);
         }
         let Report::This { joined, .. } = watch.on(&api, at(1310)) else {
             panic!("it is told until it has a verdict")

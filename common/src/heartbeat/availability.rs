@@ -1,51 +1,48 @@
-//! Whether pings could come in: own downtime, found by looking at two clocks.
+//! Detects coordinator downtime, during which pings could not be received.
 //!
-//! The owner of heartbeats looks at least every second. Where more than [`GAP_MAX`] lies between
-//! two looks at which pings could come in, none could for a while: the process was down, stopped,
-//! suspended or could not commit, the wall clock was set forward, or the server had no connection
-//! free. The monotonic clock tells apart what the wall clock alone cannot: that it was set back.
-//! `state/downtime.rs` says what follows for deadlines.
+//! The heartbeat owner polls at least every second. A gap of more than [`GAP_MAX`] between two
+//! polls with open intake is downtime: the process was stopped, suspended, unable to commit or at
+//! its connection limit, or the wall clock was set forward. The monotonic clock reveals when the
+//! wall clock was set back. `state/downtime.rs` adjusts the deadlines.
 
 use std::time::Duration;
 
 use super::interface::Downtime;
 use crate::time::Time;
 
-/// How often it is stored when pings could last come in, for the next start.
+/// How often the last time of availability is stored, for use after a restart.
 pub const MARK_EVERY: Duration = Duration::from_secs(5);
-/// More between two looks is downtime.
+/// A longer gap between two polls is downtime.
 pub const GAP_MAX: Duration = Duration::from_secs(6);
-/// A clock that goes back by more was set; less is how clocks are.
+/// A larger backward difference is a clock step rather than drift.
 pub const SET_BACK_MIN: Duration = Duration::from_secs(1);
-/// The connection limit counts as reached until connections were free for so long: what waited for
-/// one is read by then.
+/// How long the server must stay below its connection limit, so that queued pings have been read.
 const FREE_FOR: Duration = Duration::from_secs(1);
 
-/// Whether pings can come in, as the servers say.
+/// Whether the servers can accept pings.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Intake {
-    /// They can.
     Open,
-    /// The connection limit is reached: they may wait in connections that nobody reads yet.
+    /// The connection limit is reached, so pings may be queued unread.
     Full,
-    /// The servers are not open yet, or close.
+    /// The servers are starting or shutting down.
     Closed,
 }
 
-/// What a look found.
+/// A discontinuity found by a poll.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Gap {
-    /// For a while no ping could come in.
+    /// Pings could not be received for a while.
     Downtime(Downtime),
-    /// The wall clock was set back by so much.
+    /// The wall clock was set back by this much.
     SetBack(Duration),
 }
 
-/// When pings could last come in.
+/// Tracks when pings could last be received.
 #[derive(Clone, Debug)]
 pub struct Availability {
-    /// By the wall clock, and by the monotonic one unless that was before this start. `None`:
-    /// nobody has looked yet.
+    /// The wall time, and the monotonic time unless it predates the restart. `None` before the
+    /// first poll ever.
     last_open: Option<(Time, Option<Duration>)>,
     /// When the connection limit was last reached, by the monotonic clock.
     last_full: Option<Duration>,
@@ -53,7 +50,7 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// Continues from what was stored before this start.
+    /// Resumes from the stored time of availability.
     #[must_use]
     pub fn new(last_open: Option<Time>) -> Self {
         Self {
@@ -63,8 +60,8 @@ impl Availability {
         }
     }
 
-    /// Compares the clocks with the last look. Must be asked before pings and deadlines of each
-    /// wake.
+    /// Compares the clocks with the previous poll. Call it on each wake-up, before processing pings
+    /// and deadlines.
     pub fn look(&mut self, intake: Intake, wall: Time, monotonic: Duration) -> Option<Gap> {
         let since = |at: Duration| monotonic.saturating_sub(at);
         if intake == Intake::Full {
@@ -89,7 +86,7 @@ impl Availability {
             return None;
         }
         self.last_open = Some((wall, Some(monotonic)));
-        // Before a start we were down, however short that was.
+        // A restart is always downtime, however short.
         let (gap_max, stepped) = match last_monotonic {
             Some(_) => (GAP_MAX, wall.since(expected)),
             None => (Duration::ZERO, Duration::ZERO),
@@ -101,13 +98,13 @@ impl Availability {
         }))
     }
 
-    /// Whether pings could come in at the last look.
+    /// The intake state at the last poll.
     #[must_use]
     pub const fn intake(&self) -> Intake {
         self.intake
     }
 
-    /// The last look at which they could.
+    /// The time of the last poll with open intake.
     #[must_use]
     pub fn last_open(&self) -> Time {
         self.last_open.map_or(Time::EPOCH, |(at, _)| at)

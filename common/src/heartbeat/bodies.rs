@@ -1,14 +1,14 @@
-//! Bodies: which kept bodies go when all together take too much room.
+//! Limits the total size of stored ping bodies.
 //!
-//! Each heartbeat drops what is older than its last pings ([`super::HeartbeatState`]); here are
-//! those of all heartbeats, oldest first, so that many of them cannot fill the disk.
+//! Each heartbeat keeps only its latest bodies ([`super::HeartbeatState`]). This module evicts the
+//! oldest across all heartbeats, so that together they cannot fill the disk.
 
 use std::collections::BTreeMap;
 
 use super::BODIES_TOTAL_MAX;
 use crate::id::MonitorId;
 
-/// All kept bodies, by the numbers of their pings.
+/// An index of all stored bodies by ping sequence number.
 #[derive(Clone, Debug)]
 pub struct Bodies {
     kept: BTreeMap<u64, (MonitorId, u32)>,
@@ -24,13 +24,13 @@ impl Default for Bodies {
 }
 
 impl Bodies {
-    /// None yet; at most [`BODIES_TOTAL_MAX`] bytes.
+    /// An empty index with a limit of [`BODIES_TOTAL_MAX`] bytes.
     #[must_use]
     pub const fn new() -> Self {
         Self::at_most(BODIES_TOTAL_MAX)
     }
 
-    /// None yet; at most so many bytes.
+    /// An empty index with a limit of `max` bytes.
     #[must_use]
     pub const fn at_most(max: u64) -> Self {
         Self {
@@ -41,49 +41,49 @@ impl Bodies {
         }
     }
 
-    /// Takes over what a heartbeat kept before the start.
+    /// Registers a heartbeat's stored bodies at startup.
     pub fn load(&mut self, heartbeat: MonitorId, bodies: &[super::KeptBody]) {
         for body in bodies {
             self.insert(body.seq, heartbeat, body.size);
         }
     }
 
-    /// Notes a body that is about to be kept; returns whose bodies go for it, the oldest first.
+    /// Registers a new body, and returns those to evict, oldest first.
     pub fn keep(&mut self, seq: u64, heartbeat: MonitorId, size: u32) -> Vec<(MonitorId, u64)> {
         self.insert(seq, heartbeat, size);
-        let mut gone = Vec::new();
+        let mut evicted = Vec::new();
         while self.total > self.max {
-            let Some((oldest, (of, size))) = self.kept.pop_first() else {
+            let Some((oldest, (owner, size))) = self.kept.pop_first() else {
                 break;
             };
             self.total = self.total.saturating_sub(size.into());
             self.dropped += 1;
-            gone.push((of, oldest));
+            evicted.push((owner, oldest));
         }
-        gone
+        evicted
     }
 
-    /// Notes that a body is gone.
+    /// Unregisters a deleted body.
     pub fn forget(&mut self, seq: u64) {
         if let Some((_, size)) = self.kept.remove(&seq) {
             self.total = self.total.saturating_sub(size.into());
         }
     }
 
-    /// The oldest one: whose it is, and its ping's number.
+    /// The heartbeat and sequence number of the oldest body.
     #[must_use]
     pub fn oldest(&self) -> Option<(MonitorId, u64)> {
-        let (seq, (of, _)) = self.kept.first_key_value()?;
-        Some((*of, *seq))
+        let (seq, (owner, _)) = self.kept.first_key_value()?;
+        Some((*owner, *seq))
     }
 
-    /// All together, in bytes.
+    /// The total size, in bytes.
     #[must_use]
     pub const fn total(&self) -> u64 {
         self.total
     }
 
-    /// How many went for want of room since the start.
+    /// The number of evictions since startup.
     #[must_use]
     pub const fn dropped(&self) -> u64 {
         self.dropped

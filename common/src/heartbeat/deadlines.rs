@@ -1,15 +1,14 @@
-//! Deadlines: which heartbeat's is first, and when one that is over fires.
+//! Orders heartbeat deadlines and decides when an expired one fires.
 //!
-//! A ping that came in time must not raise an alarm because nobody has read it yet. It may wait in
-//! a connection while the process stands still, or for a connection while the server has none free.
-//! So **a deadline fires a second after it was found to be over** ([`FIRES_AFTER`]), once every
-//! ping that was read by then is applied; it is judged as of when it was found over, since what
-//! became due meanwhile has its own second. **None is found over, and none fires, while the
-//! connection limit is reached**, or was within the last second ([`Availability`]). Longer gaps are
-//! own downtime, which moves deadlines or excuses a miss.
+//! A timely ping must not cause an alert because it is still unread, for example while the process
+//! is stalled. So **a deadline fires one second after it is found to have expired**
+//! ([`FIRES_AFTER`]), once all pings read by then are applied. It is evaluated as of the time it
+//! was found, because later deadlines get their own second. **No deadline expires or fires at the
+//! connection limit**, or within a second after it ([`Availability`]). Longer gaps are coordinator
+//! downtime, which postpones deadlines or excuses a missed ping.
 //!
-//! The price: alarms come a second later, and a server that is always full raises none.
-//! `own_downtime` says so after half a minute.
+//! As a result, alerts are one second later, and a permanently full server raises none. The
+//! `own_downtime` incident reports that after 30 seconds.
 //!
 //! [`Availability`]: super::Availability
 
@@ -19,27 +18,26 @@ use std::time::Duration;
 use crate::id::MonitorId;
 use crate::time::Time;
 
-/// So long a deadline waits once it is found to be over: what waits in connections is read by then.
+/// The delay between finding an expired deadline and firing it, in which queued pings are read.
 pub const FIRES_AFTER: Duration = Duration::from_secs(1);
-/// So much longer it waits where a ping may be on its way through another coordinator.
+/// The additional delay if other coordinators may be forwarding pings.
 const FORWARDING: Duration = Duration::from_secs(2);
 
-/// A deadline that may fire.
+/// A deadline that is ready to fire.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Due {
-    /// Whose.
     pub heartbeat: MonitorId,
-    /// When it was found to be over: the time to judge it by.
+    /// When the expiry was detected. The heartbeat is evaluated as of this time.
     pub found: Time,
-    /// Pings that were read by then are to be applied before.
+    /// Pings that were read by this time must be applied first.
     pub read_by: Time,
 }
 
-/// The next deadline of each heartbeat. Setting one costs a few comparisons, what is not due costs
+/// The next deadline of each heartbeat. Updates take logarithmic time, and pending deadlines cost
 /// nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Deadlines {
-    /// After which time to look at each.
+    /// The heartbeats, ordered by `check_at`.
     ordered: BTreeSet<(Time, MonitorId)>,
     of: HashMap<MonitorId, Entry>,
     forwarding: Duration,
@@ -54,25 +52,24 @@ struct Entry {
 }
 
 impl Deadlines {
-    /// None yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Says whether pings may also come through other coordinators.
+    /// Sets whether other coordinators may forward pings.
     pub fn set_forwarded(&mut self, is_forwarded: bool) {
         self.forwarding = FORWARDING * u32::from(is_forwarded);
     }
 
-    /// Sets a heartbeat's deadline in place of its former one; `None`: it has none.
+    /// Replaces a heartbeat's deadline, or removes it if `at` is `None`.
     pub fn set(&mut self, heartbeat: MonitorId, at: Option<Time>) {
-        let former = self.of.get(&heartbeat).copied();
-        if former.map(|entry| entry.deadline) == at {
+        let previous = self.of.get(&heartbeat).copied();
+        if previous.map(|entry| entry.deadline) == at {
             return;
         }
-        if let Some(former) = former {
-            self.ordered.remove(&(former.look, heartbeat));
+        if let Some(previous) = previous {
+            self.ordered.remove(&(previous.look, heartbeat));
             self.of.remove(&heartbeat);
         }
         if let Some(deadline) = at {
@@ -87,11 +84,11 @@ impl Deadlines {
         }
     }
 
-    /// The first deadline that may fire. It stays until another one is set. A ping in the very
-    /// millisecond of its deadline is in time.
+    /// The first deadline that is ready to fire. It remains until it is replaced. A ping in the
+    /// same millisecond as its deadline is on time.
     pub fn due(&mut self, now: Time) -> Option<Due> {
         loop {
-            let (_, heartbeat) = *self.ordered.first().filter(|(look, _)| *look < now)?;
+            let (_, heartbeat) = *self.ordered.first().filter(|(check_at, _)| *check_at < now)?;
             let entry = self.of.get_mut(&heartbeat)?;
             if let Some(found) = entry.found {
                 let read_by = *entry.read_by.get_or_insert(now);
@@ -106,7 +103,7 @@ impl Deadlines {
         }
     }
 
-    /// A heartbeat's deadline is not to fire before then.
+    /// Postpones the firing of a heartbeat's deadline until `at`.
     pub fn look_again(&mut self, heartbeat: MonitorId, at: Time) {
         if let Some(entry) = self.of.get_mut(&heartbeat) {
             self.ordered.remove(&(entry.look, heartbeat));
@@ -115,7 +112,7 @@ impl Deadlines {
         }
     }
 
-    /// After which moment to look next.
+    /// The time after which to call `due` next.
     #[must_use]
     pub fn first(&self) -> Option<Time> {
         self.ordered.first().map(|(at, _)| *at)

@@ -1,4 +1,4 @@
-//! Drafts: heartbeats as users give them, before anything was checked.
+//! Validates user input for a heartbeat and applies the defaults.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,28 +11,25 @@ use crate::duration;
 use crate::monitor::draft::{Known, common};
 use crate::problem::Problems;
 
-/// A heartbeat as a user gives it; what is absent has its default.
+/// An unvalidated heartbeat. Absent fields get their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct HeartbeatDraft {
-    /// The name.
     pub name: Option<String>,
-    /// The period. Either this or `cron`.
+    /// The ping interval. Mutually exclusive with `cron`.
     pub every: Option<Duration>,
-    /// The cron expression.
     pub cron: Option<String>,
     /// The time zone of the cron expression.
     pub tz: Option<String>,
-    /// How much later than expected a ping may come.
+    /// How late a ping may be.
     pub grace: Option<Duration>,
-    /// How long a run may take; zero: as long as it likes.
+    /// The maximum run time. Zero means unlimited.
     pub max_run: Option<Duration>,
-    /// Whether silence alarms although it was never pinged.
+    /// Whether to alert on a missed ping even if none has ever arrived.
     pub alarm_before_first_ping: Option<bool>,
     /// Whether only POST counts as a ping.
     pub post_only: Option<bool>,
     /// `critical`, `warning` or `info`.
     pub severity: Option<String>,
-    /// The labels.
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
@@ -43,10 +40,10 @@ pub struct HeartbeatDraft {
 }
 
 impl HeartbeatDraft {
-    /// Makes a specification, or says everything that is wrong.
+    /// Validates the draft into a specification, or returns all its problems.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or refers to what does not exist.
+    /// A value is malformed or out of range, or refers to a missing object.
     pub fn check(&self, known: &Known<'_>) -> Result<HeartbeatSpec, Problems> {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a heartbeat", &mut problems);
@@ -104,8 +101,8 @@ impl HeartbeatDraft {
                 let every = check_span("every", Some(every), problems)?;
                 if every < EVERY_MIN {
                     let message = format!("{} is too short", duration::format(every));
-                    let least = duration::format(EVERY_MIN);
-                    problems.add("every", message, format!("use at least {least}"));
+                    let min = duration::format(EVERY_MIN);
+                    problems.add("every", message, format!("use at least {min}"));
                     return None;
                 }
                 Some(Schedule::Every(every))
@@ -120,12 +117,12 @@ impl HeartbeatDraft {
             Ok(cron) => return Some(Schedule::Cron(cron)),
             Err(error) => error,
         };
-        // A zone that is wrong hides nothing of the expression.
-        let hidden = match error {
+        // An invalid time zone must not hide errors in the expression.
+        let expression_error = match error {
             InvalidSchedule::TimeZone(_) => Cron::parse(cron, TIME_ZONE_DEFAULT).err(),
             InvalidSchedule::Expression { .. } => None,
         };
-        for error in hidden.into_iter().chain([error]) {
+        for error in expression_error.into_iter().chain([error]) {
             let (field, remedy) = match error {
                 InvalidSchedule::TimeZone(_) => {
                     ("tz", "use a name such as Europe/Berlin or UTC".to_owned())
@@ -147,17 +144,17 @@ impl HeartbeatDraft {
     }
 }
 
-/// A span within bounds, in whole milliseconds.
+/// Checks a duration against the maximum, and truncates it to milliseconds.
 fn check_span(
     field: &'static str,
-    given: Option<Duration>,
+    value: Option<Duration>,
     problems: &mut Problems,
 ) -> Option<Duration> {
-    let span = given?;
+    let span = value?;
     if span > SPAN_MAX {
         let message = format!("{} is too long", duration::format(span));
-        let most = duration::format(SPAN_MAX);
-        problems.add(field, message, format!("use at most {most}"));
+        let max = duration::format(SPAN_MAX);
+        problems.add(field, message, format!("use at most {max}"));
         return None;
     }
     Some(Duration::from_millis(

@@ -1,4 +1,4 @@
-//! The fields of a heartbeat by the names that users write, to say what an edit changes.
+//! Lists a heartbeat's fields under their user-facing names, for diffs of edits.
 
 use super::{HeartbeatSpec, Schedule};
 use crate::difference::Field;
@@ -6,7 +6,7 @@ use crate::duration;
 use crate::id::ChannelId;
 use crate::monitor::{description_field, labels_field, notify_field, runbook_field};
 
-/// Every field; none of them is a secret. `channel` names a channel.
+/// The fields to compare. None is a secret. `channel` looks up a channel's name.
 #[must_use]
 pub fn fields(spec: &HeartbeatSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<Field> {
     let (every, cron, tz) = match &spec.schedule {

@@ -1,19 +1,18 @@
-//! Groups: pings that are stored together, and which of them share a row.
+//! Batches pings for storage, and aggregates those above the rate limit.
 //!
-//! What comes faster than [`super::STORED_A_SECOND`] shares rows, one for each of success, start,
-//! failure and log in a second. Each group writes such a row again, with the number so far and the
-//! time of the last: so an answer waits for nothing but its group, and what is applied after a
-//! crash is what was applied before it. Of those in one group that share a row the last is applied,
-//! in its place among the others; those before it would change nothing that it leaves.
+//! Pings beyond [`super::STORED_A_SECOND`] share one record per second and type (success, start,
+//! failure, log). Each batch rewrites that record with the current count and latest time. A
+//! response therefore waits only for its own batch, and a replay after a crash reproduces the same
+//! state. Of the pings in a batch that share a record, only the last is applied, at its own
+//! position, because it supersedes the others.
 //!
-//! | beyond the limit, a ping that         | is stored                                        |
-//! |----------------------------------------|--------------------------------------------------|
-//! | ends a run that is open                | by itself: a run ends once                       |
-//! | begins a run anew that began in an earlier second | by itself: so many runs may be open, once a second |
-//! | is anything else                       | in the row that it shares; begins and ends no run |
+//! Above the limit, a ping still gets its own record if it:
 //!
-//! So the rows of a second have a bound whatever run ids come: a start with a new one begins no run
-//! there, since who begins a hundred in a second could begin any number.
+//! - ends an open run, which happens once per run;
+//! - restarts a run from an earlier second, which happens once per open run and second.
+//!
+//! An aggregated ping neither starts nor ends a run, so the number of records per second is bounded
+//! however many run IDs a client sends.
 
 use std::collections::HashMap;
 
@@ -23,20 +22,20 @@ use super::{HeartbeatState, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX};
 use crate::id::MonitorId;
 use crate::time::Time;
 
-/// Pings that are stored together, each with what belongs to it.
+/// A batch of pings that are stored together, each with a payload `B`.
 #[derive(Debug)]
 pub struct PingGroup<B> {
-    /// In the order in which they are applied; `None` where a later one took over its row.
+    /// In application order. `None` if a later ping has taken over the record.
     places: Vec<Option<(Ping, B)>>,
-    /// Heartbeats whose pings come faster than they are stored one by one.
+    /// The heartbeats that exceed the rate limit.
     fast: HashMap<MonitorId, Fast>,
     sharing: u64,
 }
 
-/// What of a heartbeat is in a group that has pings which share rows.
+/// The batch's state for a heartbeat whose pings are being aggregated.
 #[derive(Debug)]
 struct Fast {
-    /// Shared rows by their numbers, and their places.
+    /// The number of each shared record, and its index in `entries`.
     shared: Vec<(u64, usize)>,
     runs: Runs,
 }
@@ -52,81 +51,81 @@ impl<B> Default for PingGroup<B> {
 }
 
 impl<B: Default> PingGroup<B> {
-    /// Takes a ping of the heartbeat with this state in.
-    pub fn enter(&mut self, state: &mut HeartbeatState, mut ping: Ping, with: B) {
+    /// Numbers a ping and adds it to the batch.
+    pub fn enter(&mut self, state: &mut HeartbeatState, mut ping: Ping, payload: B) {
         let id = ping.heartbeat;
         if state.number(&mut ping) {
-            if let Some(fast) = self.fast.get_mut(&id) {
-                fast.runs.go_on(&ping);
+            if let Some(throttled) = self.fast.get_mut(&id) {
+                throttled.runs.go_on(&ping);
             }
-            self.places.push(Some((ping, with)));
+            self.places.push(Some((ping, payload)));
             return;
         }
-        let Self { places, fast, .. } = self;
-        let fast = fast.entry(id).or_insert_with(|| Fast {
+        let Self { places: entries, fast: throttled, .. } = self;
+        let throttled = throttled.entry(id).or_insert_with(|| Fast {
             shared: Vec::new(),
-            runs: Runs::of(state, places.iter().flatten().map(|(ping, _)| ping)),
+            runs: Runs::of(state, entries.iter().flatten().map(|(ping, _)| ping)),
         });
-        if fast.runs.knows(&ping) {
+        if throttled.runs.knows(&ping) {
             state.number_anyway(&mut ping);
-            fast.runs.go_on(&ping);
-            places.push(Some((ping, with)));
+            throttled.runs.go_on(&ping);
+            entries.push(Some((ping, payload)));
             return;
         }
         state.share(&mut ping);
         self.sharing += 1;
-        fast.share(places, ping);
+        throttled.share(entries, ping);
     }
 
-    /// How many pings share rows.
+    /// The number of aggregated pings.
     #[must_use]
     pub const fn sharing(&self) -> u64 {
         self.sharing
     }
 
-    /// What is to be stored and then applied, in this order, numbered above `after`.
+    /// The records to store and then apply, in order, with sequence numbers above `after`.
     pub fn rows(self, after: u64) -> impl Iterator<Item = (Ping, B)> {
         let rows = self.places.into_iter().flatten();
-        rows.zip(after + 1..).map(|((mut ping, with), seq)| {
+        rows.zip(after + 1..).map(|((mut ping, payload), seq)| {
             ping.seq = seq;
-            (ping, with)
+            (ping, payload)
         })
     }
 }
 
 impl Fast {
-    fn share<B: Default>(&mut self, places: &mut Vec<Option<(Ping, B)>>, ping: Ping) {
-        let end = places.len();
+    fn share<B: Default>(&mut self, entries: &mut Vec<Option<(Ping, B)>>, ping: Ping) {
+        let end = entries.len();
         let known = self.shared.iter_mut().find(|(n, _)| *n == ping.n);
-        let Some((_, place)) = known else {
+        let Some((_, index)) = known else {
             self.shared.push((ping.n, end));
-            places.push(Some((ping, B::default())));
+            entries.push(Some((ping, B::default())));
             return;
         };
-        let former = &mut places[*place];
-        match former {
-            // It was overtaken: of the two the former says what is.
-            Some((former, _)) if former.at > ping.at => {
-                (former.count, former.total) = (ping.count, ping.total);
+        let previous = &mut entries[*index];
+        match previous {
+            // The ping arrived out of order, so keep the newer one and update only the counts.
+            Some((previous, _)) if previous.at > ping.at => {
+                (previous.count, previous.total) = (ping.count, ping.total);
             }
-            Some((former, _)) if *place + 1 == end => *former = ping,
+            Some((previous, _)) if *index + 1 == end => *previous = ping,
             _ => {
-                *former = None;
-                *place = end;
-                places.push(Some((ping, B::default())));
+                *previous = None;
+                *index = end;
+                entries.push(Some((ping, B::default())));
             }
         }
     }
 }
 
-/// The runs of a heartbeat as they will be once what is in the group so far is applied.
+/// A heartbeat's open runs as they will be after the batch so far is applied.
 #[derive(Debug)]
 struct Runs {
-    /// Their ids, and when they began; oldest first.
+    /// Run IDs and start times, oldest first.
     open: Vec<(Option<Box<str>>, Time)>,
     newest: Time,
     early_ends: Option<Box<EarlyEnds>>,
-    /// The most that can be open.
+    /// The maximum number of open runs.
     max: usize,
 }
 
@@ -148,7 +147,7 @@ impl Runs {
         runs
     }
 
-    /// Whether a ping ends a run that is open, or begins one anew.
+    /// Whether a ping ends or restarts an open run.
     fn knows(&self, ping: &Ping) -> bool {
         let known = self.open.iter().find(|(rid, _)| *rid == ping.rid);
         known.is_some_and(|(_, began)| match ping.signal {
@@ -158,22 +157,22 @@ impl Runs {
         })
     }
 
-    /// Takes note of a ping that is stored by itself.
+    /// Applies a ping that has its own record.
     fn go_on(&mut self, ping: &Ping) {
         let known = self.open.iter().position(|(rid, _)| *rid == ping.rid);
         if ping.signal == Signal::Log || is_late_start(&mut self.early_ends, ping, known.is_some())
         {
             return;
         }
-        let is_news = ping.at >= self.newest;
+        let is_newest = ping.at >= self.newest;
         self.newest = self.newest.max(ping.at);
         if ping.signal != Signal::Start {
             if let Some(at) = known.filter(|&at| self.open[at].1 <= ping.at) {
                 self.open.remove(at);
             }
-        } else if is_news {
-            let given_up = known.or_else(|| (self.open.len() >= self.max).then_some(0));
-            if let Some(at) = given_up {
+        } else if is_newest {
+            let abandoned = known.or_else(|| (self.open.len() >= self.max).then_some(0));
+            if let Some(at) = abandoned {
                 self.open.remove(at);
             }
             self.open.push((ping.rid.clone(), ping.at));

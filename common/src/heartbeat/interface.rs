@@ -1,4 +1,4 @@
-//! What goes into a heartbeat's state, what comes out of it, and what lasts.
+//! The inputs, effects, durable state and views of a heartbeat's state machine.
 
 use std::time::Duration;
 
@@ -7,228 +7,216 @@ use crate::id::IncidentId;
 use crate::incident::{ActionKind, Incident, IncidentLog};
 use crate::time::Time;
 
-/// What happened.
+/// An event for a heartbeat's state machine.
 #[derive(Clone, Debug)]
 pub enum Input<'a> {
-    /// A ping, already stored; one whose number is not above the last applied is ignored.
+    /// A stored ping. Ignored unless its sequence number is above the last one applied.
     Ping(&'a Ping),
     /// The heartbeat was saved: its specification, pause or labels may have changed.
     Saved(&'a Heartbeat),
-    /// The heartbeat is being removed; closes what is open.
+    /// The heartbeat is being removed, which closes its open incident.
     Removed,
-    /// For a while no ping could come in.
+    /// The coordinator could not receive pings for a while.
     Downtime(Downtime),
-    /// The wall clock was set back by so much: periods wait no longer for it.
+    /// The wall clock was set back by this much, which must not lengthen intervals.
     SetBack(Duration),
-    /// The person of this name does something to the open incident.
+    /// A user's name and their action on the open incident.
     Action(String, ActionKind),
-    /// Time has passed; due deadlines fire. Only to be put once every ping that was read before
-    /// the deadline has been.
+    /// Fires due deadlines. Send it only after applying every ping that was read before the
+    /// deadline.
     Tick,
 }
 
-/// A span of our own downtime, by the wall clock: no ping could come in.
+/// A period of coordinator downtime, in which no pings could be received. Uses wall time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Downtime {
-    /// When one could last.
     pub from: Time,
-    /// When one could again.
     pub to: Time,
-    /// How much of it did not pass by the monotonic clock: the wall clock was set forward, or the
-    /// machine slept.
+    /// The part that did not elapse on the monotonic clock, because of a forward clock step or a
+    /// suspend.
     pub stepped: Duration,
 }
 
 impl Downtime {
-    /// How long it was.
     #[must_use]
     pub fn length(&self) -> Duration {
         self.to.since(self.from)
     }
 
-    /// Whether a part of it lies in `from..=to`.
+    /// Whether the downtime overlaps `from..=to`.
     #[must_use]
     pub fn touches(&self, from: Time, to: Time) -> bool {
         self.from <= to && self.to >= from
     }
 }
 
-/// What must follow.
+/// A side effect for the caller to perform.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// The incident changed by its last transition: commit it, tell who must be told. Carried as
-    /// it was right after that transition.
+    /// Commit the incident and send the notifications for its last transition. This is a copy from
+    /// right after that transition.
     Transition(Box<Incident>),
     /// The status changed; for pages, events and metrics.
     Status {
-        /// Before.
         from: HeartbeatStatus,
-        /// After.
         to: HeartbeatStatus,
     },
-    /// What [`super::HeartbeatState::unobserved`] returns came or went: the system incident
-    /// `own_downtime` may change.
+    /// [`super::HeartbeatState::unobserved`] was set or cleared, which may affect the
+    /// `own_downtime` system incident.
     Unobserved,
-    /// What [`super::HeartbeatState::durable`] returns changed in a way that replaying pings does
-    /// not bring back: commit it.
+    /// Commit [`super::HeartbeatState::durable`], which has a change that replaying pings would not
+    /// restore.
     Save,
 }
 
-/// What lasts beyond a restart, beside the heartbeat itself. Brought up to date by the pings that
-/// are stored with numbers above `seq`.
+/// The heartbeat state that survives a restart. Replaying the stored pings after `seq` brings it up
+/// to date.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Durable {
-    /// The open incident, and what is left of those before it.
+    /// The open incident, and the bookkeeping for earlier ones.
     pub incidents: IncidentLog,
-    /// The number of the newest ping that was applied.
+    /// The sequence number of the last applied ping.
     pub seq: u64,
-    /// Rows of pings stored so far: the number of the newest.
+    /// The number of ping records so far, which is also the number of the newest.
     pub n: u64,
-    /// Pings so far; those that share a row count one by one.
+    /// The total number of pings, including aggregated ones.
     pub pings: u64,
-    /// The newest ping that was a sign of life: any but `log`.
+    /// The latest ping other than `log`.
     pub last_ping: Option<LastPing>,
-    /// When the job last said that it is done.
+    /// The time of the last success ping.
     pub last_success: Option<Time>,
-    /// Since when the present state is.
+    /// When the current status began.
     pub since: Option<Time>,
-    /// What the next deadline is counted from: the last sign of life, or when it was made, resumed
-    /// or given another schedule. `None`: none is armed yet.
+    /// The time from which the next deadline is calculated: the last ping, creation, resumption or
+    /// schedule change. `None` if no deadline is armed yet.
     pub anchor: Option<Time>,
-    /// How far short downtimes of our own have moved the present deadline.
+    /// How far short coordinator downtimes have postponed the current deadline.
     pub moved: Duration,
-    /// The newest long downtime of our own in the span in which the present ping is due.
+    /// The latest long coordinator downtime within the window of the expected ping.
     pub downtime: Option<Downtime>,
-    /// A miss that we may have caused ourselves, until the next sign of life.
+    /// A missed ping that coordinator downtime may explain. Cleared by the next ping.
     pub unobserved: Option<Unobserved>,
-    /// Runs that began and have not ended, oldest first.
+    /// The runs in progress, oldest first.
     pub runs: Vec<OpenRun>,
     /// Ends that arrived without a start. Boxed, because most heartbeats have none.
     pub early_ends: Option<Box<EarlyEnds>>,
     /// How long the last finished run took.
     pub last_run: Option<Duration>,
-    /// Runs that began and never ended.
+    /// The number of abandoned runs.
     pub never_finished: u64,
-    /// Which pings began those runs, by their numbers among its own; as far as they are kept.
+    /// The record numbers of the retained start pings of abandoned runs.
     pub given_up: Vec<u64>,
-    /// Closed by hand while nothing was heard: none opens until the next sign of life.
+    /// Set by a manual resolution while pings are missing. No incident opens until the next ping.
     pub muted: bool,
-    /// The newest ping that said how the job is, success or failure: an older one that comes later
-    /// opens and closes nothing.
+    /// The time of the latest success or failure ping. Older ones that arrive later do not affect
+    /// incidents.
     pub last_verdict: Option<Time>,
-    /// The version of the heartbeat that all this was counted by; 0: none was noted yet.
+    /// The heartbeat version that this state is based on, or 0 if none is recorded.
     pub version: u64,
-    /// Kept bodies, oldest first; at most [`super::BODIES_KEPT`].
+    /// The stored bodies, oldest first. At most [`super::BODIES_KEPT`].
     pub bodies: Vec<KeptBody>,
 }
 
-/// A body that is kept.
+/// A reference to a stored ping body.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct KeptBody {
-    /// The ping's number among all pings of the store.
+    /// The ping's store-wide sequence number.
     pub seq: u64,
-    /// The ping's number among the heartbeat's own.
+    /// The ping's record number within the heartbeat.
     pub n: u64,
-    /// How much of it is kept, in bytes.
+    /// The stored size, in bytes.
     pub size: u32,
 }
 
-/// The newest sign of life.
+/// The latest ping other than `log`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct LastPing {
     /// When its request was read.
     pub at: Time,
-    /// What it said.
     pub signal: Signal,
 }
 
-/// A ping that was due during our own downtime.
+/// A ping that was due during coordinator downtime.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Unobserved {
-    /// When it was expected.
     pub due: Time,
-    /// The downtime.
     pub downtime: Downtime,
 }
 
-/// A run that began and has not ended.
+/// A run in progress.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct OpenRun {
-    /// Its id, where the job gave one.
+    /// The run ID, if the job sent one.
     pub rid: Option<Box<str>>,
-    /// The number of the ping that began it, among the heartbeat's own.
+    /// The record number of the start ping.
     pub n: u64,
-    /// When it began.
     pub started: Time,
-    /// How much longer than otherwise it may take: its end may have come during our own downtime.
+    /// Extra time allowed, because the run may have ended during coordinator downtime.
     pub spared: Duration,
-    /// Whether a long downtime of our own was in it: then an end that was tried again may be lost,
-    /// too.
+    /// Whether the run overlaps a long coordinator downtime, so that even a retried end ping may be
+    /// lost.
     pub end_may_be_lost: bool,
-    /// Whether it took longer than allowed.
+    /// Whether the run has exceeded the maximum run time.
     pub overrun: bool,
-    /// Whether an incident spoke for it that is closed since: its taking longer opens no other one.
+    /// Whether a closed incident already covered this run, so that its overrun opens no new one.
     pub told: bool,
 }
 
-/// What a transition says of a heartbeat, beside its incident.
+/// The heartbeat details that accompany an incident transition.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct HeartbeatFacts {
     /// The state after the transition.
     pub state: HeartbeatStatus,
     /// When pings are expected.
     pub schedule: Schedule,
-    /// How much later one may come.
+    /// How late a ping may be.
     pub grace: Duration,
-    /// The newest sign of life.
+    /// The time of the latest ping other than `log`.
     pub last_ping_at: Option<Time>,
-    /// When the missing one was expected.
+    /// When the missing ping was due.
     pub due_at: Option<Time>,
-    /// How late it was when the transition was decided.
+    /// How overdue the ping was at the transition.
     pub late: Option<Duration>,
 }
 
-/// How a heartbeat stands, as far as lists sort and count by it.
+/// The compact part of a heartbeat's state that lists sort and count by.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct StatusSummary {
-    /// In one word.
     pub status: HeartbeatStatus,
-    /// Since when.
+    /// When the status began.
     pub since: Time,
-    /// The newest sign of life.
+    /// The time of the latest ping other than `log`.
     pub last_ping: Option<Time>,
     /// When the next ping is expected.
     pub due: Option<Time>,
 }
 
-/// How a heartbeat stands, for people.
+/// A heartbeat's detailed state, for display.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct View {
-    /// In one word.
     pub status: HeartbeatStatus,
-    /// Since when.
+    /// When the status began.
     pub since: Time,
-    /// Why, where there is more to say, in one line.
+    /// A one-line explanation of the status. May be empty.
     pub reason: String,
-    /// When the next ping is expected; `None` while nothing is: never pinged, or paused.
+    /// When the next ping is expected. `None` if never pinged or paused.
     pub due: Option<Time>,
-    /// When its absence becomes an incident.
+    /// When a missing ping opens an incident.
     pub deadline: Option<Time>,
-    /// The newest sign of life.
     pub last_ping: Option<LastPing>,
-    /// When the job last said that it is done.
+    /// The time of the last success ping.
     pub last_success: Option<Time>,
     /// How long the last finished run took.
     pub last_run: Option<Duration>,
-    /// Runs that began and have not ended, oldest first.
+    /// The runs in progress, oldest first.
     pub runs: Vec<OpenRun>,
-    /// Runs that began and never ended.
+    /// The number of abandoned runs.
     pub never_finished: u64,
-    /// Which pings began those runs, by their numbers among its own; as far as they are kept.
+    /// The record numbers of the retained start pings of abandoned runs.
     pub given_up: Vec<u64>,
-    /// A miss that we may have caused ourselves.
+    /// A missed ping that coordinator downtime may explain.
     pub unobserved: Option<Unobserved>,
-    /// Pings so far.
+    /// The total number of pings.
     pub pings: u64,
     /// The open incident.
     pub incident: Option<IncidentId>,

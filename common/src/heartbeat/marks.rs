@@ -1,27 +1,26 @@
-//! Marks: which ping ended which run, and which began one that was given up, for a line of marks.
+//! Pairs start and end pings, to show run durations and abandoned runs in the ping history.
 
 use std::time::Duration;
 
 use super::{Ping, Signal};
 
-/// What is known of a ping by those around it.
+/// The run details of a ping, derived from the surrounding pings.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Mark {
-    /// Of the end of a run: how long it took.
+    /// The run's duration, for a ping that ends one.
     pub run: Option<Duration>,
-    /// Of a start: its run was given up.
+    /// Whether this ping started a run that was abandoned.
     pub never_finished: bool,
 }
 
-/// The mark of each of a heartbeat's pings, given newest first. `given_up` are the numbers of the
-/// starts whose runs were given up; another one whose end is not among the pings is still running
-/// as far as this goes.
+/// Annotates a heartbeat's pings, which must be newest first. `abandoned` has the record numbers of
+/// abandoned starts. Other starts without an end count as still running.
 #[must_use]
-pub fn marks(pings: &[Ping], given_up: &[u64]) -> Vec<Mark> {
+pub fn marks(pings: &[Ping], abandoned: &[u64]) -> Vec<Mark> {
     let mut marks = vec![Mark::default(); pings.len()];
-    // Starts without an end so far; at most a hundred pings, so a list will do.
+    // Unmatched starts. A list suffices for at most a hundred pings.
     let mut open: Vec<usize> = Vec::new();
-    for (place, ping) in pings.iter().enumerate().rev() {
+    for (index, ping) in pings.iter().enumerate().rev() {
         if ping.shared {
             continue;
         }
@@ -30,16 +29,16 @@ pub fn marks(pings: &[Ping], given_up: &[u64]) -> Vec<Mark> {
             Signal::Log => {}
             Signal::Start => {
                 known.map(|known| open.swap_remove(known));
-                marks[place].never_finished = given_up.contains(&ping.n);
-                if !marks[place].never_finished {
-                    open.push(place);
+                marks[index].never_finished = abandoned.contains(&ping.n);
+                if !marks[index].never_finished {
+                    open.push(index);
                 }
             }
             Signal::Success | Signal::Fail | Signal::Exit(_) => {
-                // The end of the run before may have been overtaken by a start.
+                // The previous run's end may have arrived after this start.
                 let known = known.filter(|&known| pings[open[known]].at <= ping.at);
                 let start = known.map(|known| open.swap_remove(known));
-                marks[place].run = start.map(|start| ping.at.since(pings[start].at));
+                marks[index].run = start.map(|start| ping.at.since(pings[start].at));
             }
         }
     }

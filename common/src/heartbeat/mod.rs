@@ -1,17 +1,17 @@
-//! Heartbeats: monitors turned round. A job pings a URL; silence is the alarm.
+//! Heartbeat monitoring: a job pings a URL, and a missing ping opens an incident.
 //!
-//! A heartbeat is a monitor of kind `heartbeat`: it shares the name space, the routes and the
-//! incidents of monitors, but no agent checks it. [`HeartbeatState::on`] takes pings and the time,
-//! and returns what must follow; it does no I/O and knows no clock. The caller stores pings before
-//! they come in, commits what must last before anything leaves, and hands the rest over.
+//! Heartbeats share names, routes and incidents with monitors, but no agent checks them.
+//! [`HeartbeatState::on`] takes an input and the current time, and produces effects. It performs no
+//! I/O and reads no clock. The caller stores pings before passing them in, and commits the durable
+//! state before sending notifications.
 //!
 //! ```text
 //! ping ──► ping log (durable) ──► HeartbeatState::on ──► transition + evidence
-//! time ──► Deadlines ──► Tick ─────────┤                 (as of any monitor)
+//! time ──► Deadlines ──► Tick ─────────┤
 //! clocks ──► Availability ──► Downtime ┘
 //! ```
 //!
-//! What this module does not do: it keeps no tokens, stores nothing, and decides not who is told.
+//! Token lookup, storage and notification routing are handled elsewhere.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -66,22 +66,22 @@ pub use token::{
     GENERATED_TOKEN_LEN, check_ping_token, is_ping_token, ping_token_problem, ping_token_taken,
 };
 
-/// Shortest period.
+/// The minimum ping interval.
 pub const EVERY_MIN: Duration = Duration::from_secs(1);
-/// Longest period, grace and run: a year and a bit, for yearly jobs.
+/// The maximum interval, grace period and run time. Over a year, to allow yearly jobs.
 pub const SPAN_MAX: Duration = Duration::from_secs(400 * 86_400);
-/// The grace of a cron schedule where the user says nothing; that of a period is zero.
+/// The default grace period of a cron schedule. For an interval, it is zero.
 pub const CRON_GRACE_DEFAULT: Duration = Duration::from_secs(600);
-/// Pings of a heartbeat that are kept.
+/// The number of pings retained per heartbeat.
 pub const PINGS_KEPT: usize = 100;
-/// Of its last pings so many keep their bodies.
+/// The number of latest pings whose bodies are retained.
 pub const BODIES_KEPT: usize = 10;
-/// The most that is stored of a body, in bytes. See [`stored_output`].
+/// The maximum stored size of a body, in bytes. See [`stored_output`].
 pub const BODY_KEPT_MAX: usize = 10_000;
-/// All kept bodies together, in bytes; the oldest go first.
+/// The maximum total size of stored bodies, in bytes. The oldest are evicted first.
 pub const BODIES_TOTAL_MAX: u64 = 1 << 30;
-/// Pings of one heartbeat that are stored one by one in a second; further ones of that second
-/// share rows, as [`PingGroup`] says.
+/// The number of pings per heartbeat and second that are stored individually. [`PingGroup`]
+/// aggregates the rest.
 pub const STORED_A_SECOND: u32 = 100;
 /// Runs in progress above which the oldest is abandoned, unless it can still cause an alert.
 pub const RUNS_MAX: usize = 10;
@@ -90,37 +90,36 @@ pub const TIMED_RUNS_MAX: usize = 1000;
 /// The ID of the run that stands for those above [`TIMED_RUNS_MAX`]. No ping can end it, because
 /// it is not a valid run ID.
 const UNTRACKED: &str = "(untracked)";
-/// A downtime of our own up to this long moves deadlines; a longer one may excuse a miss.
+/// Coordinator downtime up to this long postpones deadlines. A longer one may excuse a missed ping.
 pub const DOWNTIME_SHORT_MAX: Duration = Duration::from_secs(30);
-/// Short downtimes together move a deadline by this at most, or by half of what its ping has time
-/// for where that is more: beyond, a short one counts as a longer one does.
+/// The limit on the total postponement by short downtimes, unless half the ping's allowed time is
+/// more. Further short downtimes are treated as long ones.
 pub const MOVED_MAX: Duration = Duration::from_secs(300);
-/// How long before its due time, at most, a ping settles it.
+/// The most by which a ping can be early and still count for a due time.
 pub const EARLY_MAX: Duration = Duration::from_secs(300);
-/// How the reason of a miss begins where nothing came: then the time of the last ping says it all.
+/// The prefix of the reason for a missed ping, which adds nothing to the time of the last ping.
 pub(crate) const NO_PING: &str = "no ping";
 
-/// What is expected of a job. Made only by checking a draft, so every combination in it is valid.
+/// A heartbeat's settings. Always valid, because they are created only by validating a draft.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct HeartbeatSpec {
-    /// The user's name for it, unique in its project among monitors and heartbeats.
+    /// Unique among the project's monitors and heartbeats.
     pub name: Name,
     /// When pings are expected.
     pub schedule: Schedule,
-    /// How much later than expected one may come.
+    /// How late a ping may be.
     pub grace: Duration,
     /// How long a run may take from its start ping to its end.
     pub max_run: Option<Duration>,
-    /// Whether silence alarms although it was never pinged.
+    /// Whether to alert on a missed ping even if none has ever arrived.
     pub alarm_before_first_ping: bool,
-    /// Whether only POST counts as a ping: links that are looked at do not ping it.
+    /// Whether only POST counts as a ping, so that link previews do not.
     pub post_only: bool,
-    /// How bad it is when it is down.
+    /// The severity of the heartbeat's incidents.
     pub severity: Severity,
-    /// The user's labels.
     pub labels: BTreeMap<String, String>,
-    /// Channels beside those that the routes pick.
+    /// Channels to notify in addition to those that routes select.
     pub notify: Vec<ChannelId>,
     /// The monitors and heartbeats that it depends on directly.
     pub depends_on: Vec<MonitorId>,
@@ -128,25 +127,19 @@ pub struct HeartbeatSpec {
     pub annotations: Annotations,
 }
 
-/// A heartbeat as it is stored: its specification and what only the coordinator knows.
+/// A stored heartbeat: its specification and the coordinator's metadata.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Heartbeat {
-    /// Its id, of the same kind as any monitor's.
     pub id: MonitorId,
-    /// What is expected.
     pub spec: HeartbeatSpec,
-    /// Whether its alarms are suspended; pings are recorded all the same.
+    /// Whether alerts are suspended. Pings are still recorded.
     pub paused: bool,
-    /// When it was first saved.
     pub created_at: Time,
-    /// When it was last saved.
     pub updated_at: Time,
-    /// Grows with every save: the etag.
+    /// Increases with every save. Used as the ETag.
     pub version: u64,
-    /// What pings are known by: the present token first, then one that was replaced and still
-    /// counts for a while.
+    /// The current ping token, followed by a rotated one that is still valid.
     pub tokens: Vec<PingToken>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
@@ -166,14 +159,14 @@ impl Heartbeat {
         }
     }
 
-    /// As it is when it is saved once more, without tokens that count no longer.
+    /// A copy with the next version and without expired tokens.
     #[must_use]
     pub fn saved_again(&self, now: Time) -> Self {
-        let mut again = self.clone();
-        again.updated_at = now;
-        again.version += 1;
-        again.tokens.retain(|token| token.is_good(now));
-        again
+        let mut next = self.clone();
+        next.updated_at = now;
+        next.version += 1;
+        next.tokens.retain(|token| token.is_good(now));
+        next
     }
 
     /// Whether this is the token of the current ping URL, as opposed to a rotated one.
@@ -217,46 +210,46 @@ impl Heartbeat {
     }
 }
 
-/// A token in a ping URL. The token itself is only kept sealed, to be shown to who may see it.
+/// The token in a ping URL. It is stored encrypted, so that authorized users can view it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PingToken {
-    /// SHA-256 of the token: what pings are looked up by.
+    /// The SHA-256 of the token, by which pings are looked up.
     pub digest: [u8; 32],
-    /// The token, sealed with the key that lies beside the stores.
+    /// The token, encrypted with the coordinator's secret key.
     pub sealed: Vec<u8>,
-    /// When it ends; `None`: the present one.
+    /// When a rotated token expires. `None` for the current token.
     pub until: Option<Time>,
 }
 
 impl PingToken {
-    /// Whether pings still count by it.
+    /// Whether the token is still valid.
     #[must_use]
     pub fn is_good(&self, now: Time) -> bool {
         self.until.is_none_or(|until| until > now)
     }
 }
 
-/// How a heartbeat stands, in one word.
+/// A heartbeat's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum HeartbeatStatus {
-    /// No ping yet since it was made or resumed.
+    /// No ping has arrived since creation or resumption.
     New,
-    /// The last expected ping came.
+    /// The last expected ping arrived.
     Up,
-    /// The expected ping is overdue and its grace not over; or an incident was closed by hand, and
-    /// nothing was heard since.
+    /// A ping is overdue but within the grace period, or none has arrived since a manual
+    /// resolution.
     Late,
     /// An incident is open: a ping is missing, the job failed or ran for too long.
     Down,
-    /// Its alarms are suspended.
+    /// Alerts are suspended.
     Paused,
 }
 
 impl HeartbeatStatus {
-    /// All of them, the worst first.
+    /// All statuses, worst first.
     pub const ALL: [Self; 5] = [Self::Down, Self::Late, Self::New, Self::Up, Self::Paused];
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! Pings: what a job says when it calls its URL.
+//! The stored form of a ping, and the parsing of its signal, run ID and failure message.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -10,41 +10,39 @@ use crate::time::Time;
 
 /// Longest run id, in characters of `A-Za-z0-9._-`.
 pub const RID_MAX: usize = 64;
-/// Longest part of a user agent that is kept, in characters.
+/// The maximum stored length of a user agent, in characters.
 pub const AGENT_MAX: usize = 100;
-/// Longest message of a failure that alerts repeat, in characters.
+/// The maximum length of a failure message in alerts, in characters.
 pub const MESSAGE_MAX: usize = 160;
 
-/// What a ping says.
+/// The event that a ping reports.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Signal {
-    /// The job is done.
+    /// The job succeeded.
     Success,
     /// A run begins.
     Start,
-    /// The job says that it failed.
+    /// The job failed.
     Fail,
     /// The job's exit code: 0 is success, 1 to 255 failure.
     Exit(u8),
-    /// Something for the record; changes nothing.
+    /// A log entry, which does not affect the status.
     Log,
 }
 
 impl Signal {
-    /// Whether it says that the job is well.
     #[must_use]
     pub const fn is_success(self) -> bool {
         matches!(self, Self::Success | Self::Exit(0))
     }
 
-    /// Whether it says that the job is not.
     #[must_use]
     pub const fn is_failure(self) -> bool {
         matches!(self, Self::Fail | Self::Exit(1..))
     }
 
-    /// Reads the last part of a ping URL: `start`, `fail`, `log` or an exit code; nothing is
-    /// success. The other words are those of other monitors.
+    /// Parses the last segment of a ping URL: `start`, `fail`, `log`, an exit code, or empty for
+    /// success. The aliases come from other monitoring services.
     #[must_use]
     pub fn of_path(part: &str) -> Option<Self> {
         match part {
@@ -72,21 +70,16 @@ impl fmt::Display for Signal {
     }
 }
 
-/// By which method a ping came.
+/// The HTTP method of a ping.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Method {
-    /// GET.
     Get,
-    /// HEAD.
     Head,
-    /// POST.
     Post,
-    /// PUT.
     Put,
 }
 
 impl Method {
-    /// The word for it in HTTP.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -111,51 +104,47 @@ impl FromStr for Method {
     }
 }
 
-/// One ping as it is stored.
+/// A stored ping record.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Ping {
-    /// Of which heartbeat.
     pub heartbeat: MonitorId,
-    /// Its number among all pings of the store, growing in the order in which they are applied.
+    /// The store-wide sequence number, in application order.
     pub seq: u64,
-    /// The number of its row among the heartbeat's own, from 1. The last [`super::PINGS_KEPT`] are
-    /// kept.
+    /// The record number within the heartbeat, from 1. The last [`super::PINGS_KEPT`] are retained.
     pub n: u64,
-    /// How many pings of its heartbeat there were with it.
+    /// The heartbeat's total number of pings, including this one.
     pub total: u64,
     /// When its request was read.
     pub at: Time,
-    /// What it says.
     pub signal: Signal,
-    /// Which run it is about, where the job says so.
+    /// The run ID, if the job sent one.
     pub rid: Option<Box<str>>,
-    /// By which method it came.
     pub method: Method,
-    /// Whence it came, as far as the connection tells.
+    /// The client's address, if known.
     pub from: Option<IpAddr>,
-    /// What the client calls itself, cut to [`AGENT_MAX`] characters.
+    /// The user agent, truncated to [`AGENT_MAX`] characters.
     pub agent: Box<str>,
-    /// How many pings it stands for: more than 1 where they came faster than they are stored.
+    /// The number of pings in this record. More than 1 if they were aggregated.
     pub count: u32,
-    /// Whether its row is one that pings share which came faster: then it begins and ends no run.
+    /// Whether this record aggregates pings above the rate limit. It then neither starts nor ends a
+    /// run.
     pub shared: bool,
-    /// The size of what is kept of its body, in bytes.
+    /// The stored size of the body, in bytes.
     pub body_kept: u32,
-    /// The size of its body, in bytes, as far as it was read.
+    /// The number of body bytes that were read.
     pub body_size: u64,
-    /// What a failure says to people, as [`failure_message`] keeps it. Part of the ping, so that
-    /// an alert says the same when pings are replayed.
+    /// The text from [`failure_message`]. It is stored so that a replay produces the same alert.
     pub message: Option<Box<str>>,
 }
 
-/// The message of a failure as alerts repeat it: one line of plain text, of at most [`MESSAGE_MAX`]
-/// characters. `None` where nothing is left of it.
+/// Sanitizes a failure message into one line of at most [`MESSAGE_MAX`] characters. `None` if
+/// nothing remains.
 #[must_use]
 pub fn failure_message(text: &str) -> Option<Box<str>> {
     let is_joiner = |c: char| matches!(c, '\u{200c}' | '\u{200d}');
     let is_hidden = |c: char| {
-        let unseen = Lookalike::of(c).is_some_and(|one| one.meant.is_none());
-        !c.is_whitespace() && !is_joiner(c) && (c.is_control() || unseen)
+        let is_invisible = Lookalike::of(c).is_some_and(|it| it.meant.is_none());
+        !c.is_whitespace() && !is_joiner(c) && (c.is_control() || is_invisible)
     };
     let shown = text.replace(is_hidden, "");
     let line = shown.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -166,7 +155,7 @@ pub fn failure_message(text: &str) -> Option<Box<str>> {
     (!line.is_empty()).then(|| line.into())
 }
 
-/// Whether a text may be a run id.
+/// Whether `text` is a valid run ID.
 #[must_use]
 pub fn is_rid(text: &str) -> bool {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');

@@ -1,25 +1,24 @@
-//! Reports: what a job says of itself in the parameters that other monitors define.
+//! Parses the ping parameters of other monitoring services, so that existing jobs work unchanged.
 //!
-//! Jobs that were written for another monitor go on saying what they said, in the query of the ping
-//! URL or in a body. Names and words are read without regard to case and surrounding blanks; other
-//! parameters mean nothing here.
+//! Parameters can be in the query or the body. Case and surrounding whitespace are ignored, as are
+//! unknown parameters.
 //!
-//! | parameter | value | meaning |
+//! | Parameter | Value | Meaning |
 //! |---|---|---|
-//! | `status`, `state` | a word of [`WORDS`], such as `up`, `down`, `run` | success, failure, or that a run begins |
-//! | `exit_code`, `exit_status`, `status_code`, `s` | a whole number | 0: success; any other: failure |
+//! | `status`, `state` | one of [`WORDS`], such as `up`, `down`, `run` | success, failure or start |
+//! | `exit_code`, `exit_status`, `status_code`, `s` | an integer | success if 0, else failure |
 //! | `success` | `true`, `yes`, `1`; `false`, `no`, `0` | success; failure |
-//! | `rid`, `series`, `check_in_id` | a run id | which run is meant |
-//! | `msg`, `message`, `m` | any text | kept where the ping's body is |
+//! | `rid`, `series`, `check_in_id` | a run ID | identifies the run |
+//! | `msg`, `message`, `m` | any text | stored like the ping's body |
 //!
-//! Where several say how the job is, a failure counts before a start, and a start before a success.
+//! If parameters conflict, a failure overrides a start, which overrides a success.
 //!
-//! A body is a report if it is one JSON object, or a form, and a parameter at its top has a value of
-//! this table. Everything else is a log. `status_code`, `s` and `m` count only in a query: in a body
-//! they are mostly something else, such as the status of an HTTP answer.
+//! A body is a report if it is a form or a single JSON object with one of these values at the top
+//! level. Any other body is a log. `status_code`, `s` and `m` count only in a query, because in a
+//! body they usually mean something else, such as an HTTP status.
 //!
-//! An empty value is mostly a variable of a shell that was not set, and JSON that cannot be read was
-//! mostly put together by hand: both say nothing, and their sender is told.
+//! Empty values (usually unset shell variables) and invalid JSON are ignored, with a warning to the
+//! sender.
 
 use std::fmt;
 
@@ -31,8 +30,8 @@ use super::{BODY_KEPT_MAX, Signal, is_rid};
 use crate::text::is_pasted;
 use crate::{form_data, scalar};
 
-/// What `status` and `state` may say. `running` is not among them: a service that says so is well,
-/// and a job that does has only begun.
+/// The values of `status` and `state`. `running` is omitted as ambiguous: it means healthy for a
+/// service, but started for a job.
 const WORDS: [(&str, Signal); 32] = [
     ("up", Signal::Success),
     ("ok", Signal::Success),
@@ -68,7 +67,7 @@ const WORDS: [(&str, Signal); 32] = [
     ("false", Signal::Fail),
 ];
 
-/// The parameters, what their values say, and whether they count in a body too.
+/// Each parameter's name and type, and whether it also counts in a body.
 const PARAMETERS: [(&str, Says, bool); 14] = [
     ("status", Says::State, true),
     ("state", Says::State, true),
@@ -90,62 +89,59 @@ const PARAMETERS: [(&str, Says, bool); 14] = [
 const JSON_END_MAX: usize = 2_000;
 /// An object in which Honeybadger's clients put their parameters.
 const WRAPPED: &str = "check_in";
-/// What the ping URLs of Uptime Kuma say by default: nothing that `status` does not.
+/// The default message in Uptime Kuma's ping URLs, which adds nothing to `status`.
 const NO_MESSAGE: &str = "ok";
-/// The exit code of Dead Man's Snitch: there, an empty one is success.
+/// The exit code parameter of Dead Man's Snitch, where an empty value means success.
 const MAY_BE_EMPTY: &str = "s";
 
-/// What the value of a parameter says.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Says {
-    /// How the job is, in a word.
+    /// A status word.
     State,
-    /// How the job ended, as a number.
     ExitCode,
-    /// Whether the job did well.
+    /// A boolean.
     Success,
-    /// Which run is meant.
+    /// A run ID.
     Run,
-    /// Something for people.
+    /// Free text.
     Message,
 }
 
 impl Says {
-    /// Whether it says how the job is.
+    /// Whether the parameter determines the ping's signal.
     const fn is_how(self) -> bool {
         matches!(self, Self::State | Self::ExitCode | Self::Success)
     }
 }
 
-/// What a job says of itself.
+/// The parsed parameters of a ping.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Report {
-    /// How it is; `None`: not said, or not understood.
+    /// `None` if absent or unrecognized.
     pub signal: Option<Signal>,
-    /// Which run is meant.
+    /// The run ID.
     pub rid: Option<Box<str>>,
-    /// What it says to people.
     pub message: Option<String>,
-    /// What was to mean something and does not.
+    /// Warnings about ignored input.
     pub unclear: Vec<Unclear>,
 }
 
-/// A parameter or a body that was to say something, and does not.
+/// A warning about an invalid parameter or body that was ignored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Unclear(Cause);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cause {
-    /// The value of a parameter is none that it takes.
+    /// A parameter has an invalid value.
     Value { name: &'static str, says: Says },
     /// A parameter has no value.
     Empty { name: &'static str, says: Says },
-    /// A body was to be JSON.
+    /// The body is invalid JSON.
     Json,
 }
 
 impl Unclear {
-    /// Whether it was to name a run.
+    /// Whether the warning is about an invalid run ID.
     #[must_use]
     pub fn is_of_run(&self) -> bool {
         matches!(
@@ -159,17 +155,17 @@ impl Unclear {
 }
 
 impl fmt::Display for Unclear {
-    /// What the parameter takes, to stand behind `OK; `.
+    /// The warning with the valid values, which follows `OK; ` in the response.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (problem, says) = match self.0 {
-            Cause::Value { name, says } => (format!("ignored invalid {name}"), says),
-            Cause::Empty { name, says } => {
+        let (problem, kind) = match self.0 {
+            Cause::Value { name, says: kind } => (format!("ignored invalid {name}"), kind),
+            Cause::Empty { name, says: kind } => {
                 let problem = format!("ignored empty {name} (possibly an unset variable)");
-                (problem, says)
+                (problem, kind)
             }
             Cause::Json => return f.write_str("ignored the parameters in the body: invalid JSON"),
         };
-        let expected = match says {
+        let expected = match kind {
             Says::State => "up, down or start",
             Says::ExitCode => "an integer",
             Says::Success => "true or false",
@@ -180,12 +176,12 @@ impl fmt::Display for Unclear {
 }
 
 impl Report {
-    /// Reads the query of a URL: what stands behind its question mark.
+    /// Parses a query string, without the leading `?`.
     #[must_use]
     pub fn of_query(query: &str) -> Self {
         let mut report = Self::default();
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
-            // What was copied from the source of a page has `&amp;` between its parameters.
+            // A URL copied from HTML source has `&amp;` between its parameters.
             let name = name.strip_prefix("amp;").unwrap_or(&name);
             report.take(name, &value, false);
         }
@@ -210,7 +206,7 @@ impl Report {
         }
     }
 
-    /// Reads a body of this content type; empty where it is a log.
+    /// Parses a body. The report is empty if the body is a log.
     #[must_use]
     pub fn of_body(content_type: &str, body: &[u8]) -> Self {
         // A log in another encoding, or one that was cut, must not hide the status next to it.
@@ -218,15 +214,16 @@ impl Report {
         let text = text.trim_start_matches('\u{feff}').trim();
         let content_type = content_type.trim().to_ascii_lowercase();
         let mut report = Self::default();
-        // `curl -d` calls everything a form, and browsers call every text plain.
-        let is_called_json = content_type.contains("json");
-        if text.starts_with('{') || is_called_json {
+        // The content type is unreliable: `curl -d` always declares a form, and browsers plain
+        // text.
+        let is_declared_json = content_type.contains("json");
+        if text.starts_with('{') || is_declared_json {
             if !report.take_json(text) {
                 // The middle of a long body may be missing.
                 if body.len() >= BODY_KEPT_MAX {
                     report.take_json_ends(text);
                 } else if is_broken_json(text)
-                    && (names_a_state(text, ':') || is_called_json && names_a_state(text, '='))
+                    && (names_a_state(text, ':') || is_declared_json && names_a_state(text, '='))
                 {
                     report.note(Unclear(Cause::Json));
                 }
@@ -240,15 +237,15 @@ impl Report {
                 report.take(name, value, true);
             }
         }
-        // A log may well have a `series` of its own.
+        // A log may contain an unrelated `series` field.
         if report.signal.is_none() {
             report.rid = None;
-            report.unclear.retain(|unclear| !unclear.is_of_run());
+            report.unclear.retain(|warning| !warning.is_of_run());
         }
         report
     }
 
-    /// Takes the parameters of a JSON object; `false` where the text is none.
+    /// Reads the parameters of a JSON object. Returns `false` if `text` is not one.
     fn take_json(&mut self, text: &str) -> bool {
         let Ok(object) = serde_json::from_str::<Map<String, Value>>(text) else {
             return false;
@@ -284,34 +281,33 @@ impl Report {
         tails.any(|tail| self.take_json(&tail));
     }
 
-    /// Takes one parameter.
     fn take(&mut self, name: &str, value: &str, in_body: bool) {
         let (name, value) = (name.trim(), value.trim_matches(is_pasted));
         let known = PARAMETERS.iter().find(|(known, _, counts_in_body)| {
             known.eq_ignore_ascii_case(name) && (*counts_in_body || !in_body)
         });
-        let Some(&(name, says, _)) = known else {
+        let Some(&(name, kind, _)) = known else {
             return;
         };
         if value.is_empty() {
-            if says.is_how() && name != MAY_BE_EMPTY {
-                self.note(Unclear(Cause::Empty { name, says }));
+            if kind.is_how() && name != MAY_BE_EMPTY {
+                self.note(Unclear(Cause::Empty { name, says: kind }));
             }
             return;
         }
-        let signal = match says {
+        let signal = match kind {
             Says::State => word(value),
             Says::ExitCode => exit_code(value),
-            Says::Success => scalar::truth(value).ok().map(|did_well| match did_well {
+            Says::Success => scalar::truth(value).ok().map(|succeeded| match succeeded {
                 true => Signal::Success,
                 false => Signal::Fail,
             }),
             Says::Run => {
                 if is_rid(value) {
                     self.rid = Some(value.into());
-                    self.unclear.retain(|unclear| !unclear.is_of_run());
+                    self.unclear.retain(|warning| !warning.is_of_run());
                 } else if self.rid.is_none() {
-                    self.note(Unclear(Cause::Value { name, says }));
+                    self.note(Unclear(Cause::Value { name, says: kind }));
                 }
                 return;
             }
@@ -324,20 +320,20 @@ impl Report {
         };
         match signal {
             Some(signal) => self.signal = Some(heavier(self.signal, signal)),
-            None => self.note(Unclear(Cause::Value { name, says })),
+            None => self.note(Unclear(Cause::Value { name, says: kind })),
         }
     }
 
-    fn note(&mut self, unclear: Unclear) {
-        if !self.unclear.contains(&unclear) {
-            self.unclear.push(unclear);
+    fn note(&mut self, warning: Unclear) {
+        if !self.unclear.contains(&warning) {
+            self.unclear.push(warning);
         }
     }
 }
 
-/// Of two signals of one ping the one that counts.
-fn heavier(present: Option<Signal>, other: Signal) -> Signal {
-    // A number says more than a word.
+/// The signal that takes precedence if a ping has two.
+fn heavier(current: Option<Signal>, other: Signal) -> Signal {
+    // An exit code is more specific than a word.
     let weight = |signal: Signal| match signal {
         Signal::Log => 0,
         Signal::Success => 1,
@@ -346,8 +342,8 @@ fn heavier(present: Option<Signal>, other: Signal) -> Signal {
         Signal::Fail => 4,
         Signal::Exit(_) => 5,
     };
-    let present = present.filter(|present| weight(*present) >= weight(other));
-    present.unwrap_or(other)
+    let current = current.filter(|current| weight(*current) >= weight(other));
+    current.unwrap_or(other)
 }
 
 fn word(text: &str) -> Option<Signal> {
@@ -356,19 +352,19 @@ fn word(text: &str) -> Option<Signal> {
     found.map(|(_, signal)| signal)
 }
 
-/// Exit codes of Windows are longer than a byte, and those of Python may be negative.
+/// Exit codes can exceed a byte on Windows, and can be negative in Python.
 fn exit_code(text: &str) -> Option<Signal> {
     let code: i64 = text.parse().ok()?;
     Some(u8::try_from(code).map_or(Signal::Fail, Signal::Exit))
 }
 
-/// Whether a text is no JSON, nor several JSON values one after the other, as many logs are.
+/// Whether `text` is neither JSON nor a sequence of JSON values, as many logs are.
 fn is_broken_json(text: &str) -> bool {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     values.any(|value| value.is_err())
 }
 
-/// Whether something in a text that looks like an object seems to say how the job is: `'status':`.
+/// Whether malformed JSON appears to contain a status parameter, such as `'status':`.
 fn names_a_state(text: &str, separator: char) -> bool {
     let mut keys = text.match_indices(separator).filter_map(|(at, _)| {
         let before = text[..at].trim_end_matches(|c: char| c.is_whitespace() || is_pasted(c));
@@ -378,13 +374,13 @@ fn names_a_state(text: &str, separator: char) -> bool {
     });
     keys.any(|key| {
         let mut known = PARAMETERS.iter();
-        known.any(|(name, says, in_body)| {
-            *in_body && says.is_how() && name.eq_ignore_ascii_case(key)
+        known.any(|(name, kind, in_body)| {
+            *in_body && kind.is_how() && name.eq_ignore_ascii_case(key)
         })
     })
 }
 
-/// Whether a text is a form: a log that holds a URL with a query is none.
+/// Whether `text` is a URL-encoded form, rather than a log that contains a URL with a query.
 fn is_form(text: &str) -> bool {
     let is_name = |name: &str| {
         let allowed = |b: u8| b.is_ascii_alphanumeric() || b"_-.%[]+".contains(&b);

@@ -1,19 +1,17 @@
-//! Incidents: spans in which a verdict was bad, with every transition and the evidence for it.
+//! Incidents: periods of failure, with every transition and its evidence.
 //!
-//! The states and what moves between them:
+//! [`crate::decide`] decides the transitions, and [`crate::notify`] routes their notifications.
 //!
-//! | from         | transition    | to           |
-//! |--------------|---------------|--------------|
-//! | —            | opened        | open         |
-//! | open, acked  | widened       | open (an acknowledgement is void) |
-//! | open, acked  | narrowed      | as it was    |
-//! | open, acked  | flapping      | as it was    |
-//! | open, acked  | acknowledged  | acknowledged (whoever comes later takes over) |
-//! | open, acked  | commented     | as it was    |
-//! | open, acked  | resolved      | resolved     |
-//! | resolved     | commented     | resolved     |
-//!
-//! What decides a transition is [`crate::decide`]; who is told of it is [`crate::notify`].
+//! | From        | Transition   | To                                       |
+//! |-------------|--------------|------------------------------------------|
+//! | —           | opened       | open                                     |
+//! | open, acked | widened      | open (clears the acknowledgment)         |
+//! | open, acked | narrowed     | unchanged                                |
+//! | open, acked | flapping     | unchanged                                |
+//! | open, acked | acknowledged | acknowledged (replaces the previous one) |
+//! | open, acked | commented    | unchanged                                |
+//! | open, acked | resolved     | resolved                                 |
+//! | resolved    | commented    | resolved                                 |
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -51,70 +49,61 @@ pub use up_spans::UpSpans;
 pub enum Scope {
     /// The quorum agrees that the monitor is down.
     Global,
-    /// Some regions see it down for long, the quorum does not.
+    /// Some regions report a sustained failure, but too few for a quorum.
     Regional,
-    /// Of Vigilmon itself: a lost region, a failing channel …
+    /// A problem in Vigilmon itself, such as a lost region or a failing channel.
     System,
 }
 
 impl Scope {
-    /// Every scope.
     pub const ALL: [Self; 3] = [Self::Global, Self::Regional, Self::System];
 }
 
-/// Where an incident stands.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum IncidentStatus {
-    /// Nobody has taken it yet.
+    /// Not acknowledged yet.
     Open,
-    /// Somebody has.
     Acknowledged,
-    /// It is over.
     Resolved,
 }
 
 /// Why an incident ended.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Resolution {
-    /// Every named region saw it up again.
+    /// Every affected region reported the monitor as up again.
     Recovered,
-    /// The other regions can no longer make the quorum, and regional incidents are off.
+    /// The other regions can no longer reach the quorum, and regional incidents are disabled.
     Refuted,
-    /// The named regions fell silent; nobody saw it up.
+    /// The affected regions stopped reporting, so no recovery was observed.
     Unobserved,
-    /// Closed by hand.
+    /// Resolved manually.
     Forced,
     /// The monitor was paused.
     Paused,
     /// The monitor was removed.
     Removed,
-    /// None of its named regions is assigned any more.
+    /// None of the affected regions is assigned any more.
     Reassigned,
 }
 
-/// What happened to an incident.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum TransitionKind {
-    /// It began.
     Opened,
     /// From regional to global.
     Widened,
     /// From global to regional.
     Narrowed,
-    /// Somebody has taken it.
     Acknowledged,
-    /// Somebody said something.
     Commented,
-    /// It opens and closes too often; the end waits for quiet.
+    /// The monitor changes state too often. Resolution is deferred until it is stable.
     Flapping,
-    /// It ended.
     Resolved,
 }
 
 macro_rules! words {
     ($($name:ident { $($variant:ident = $text:literal,)* })*) => {$(
         impl $name {
-            /// The word for it in all interfaces.
+            /// The name used in all interfaces.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
@@ -154,49 +143,45 @@ words! {
     }
 }
 
-/// A span in which a verdict was bad.
+/// A period in which a monitor, a heartbeat or Vigilmon itself was failing.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Incident {
     /// Derived from store epoch, monitor and generation.
     pub id: IncidentId,
-    /// Global, regional or system.
     pub scope: Scope,
     /// The monitor's severity, one lower while regional.
     pub severity: Severity,
-    /// Open, acknowledged or resolved.
     pub status: IncidentStatus,
-    /// What it is about. Edits of the monitor update it until the incident is resolved.
+    /// Edits of the monitor update the subject until the incident is resolved.
     pub subject: Subject,
-    /// The regions it names, sorted. They must all vote Up for it to resolve.
+    /// The affected regions, sorted. All must vote Up to resolve the incident.
     pub named: Vec<Region>,
     /// The reason with which it opened. See also [`Self::current_reason`].
     pub reason: Reason,
-    /// The earliest run start among the deciding regions.
+    /// The start of the earliest failure streak among the deciding regions.
     pub started_at: Time,
-    /// When we knew.
+    /// When the coordinator opened the incident.
     pub decided_at: Time,
-    /// The earliest run start of the recovery.
+    /// The start of the earliest success streak of the recovery.
     pub ended_at: Option<Time>,
-    /// When we knew that it had ended.
+    /// When the coordinator resolved the incident.
     pub resolved_at: Option<Time>,
-    /// Why it ended.
     pub resolution: Option<Resolution>,
-    /// Who acknowledged it.
     pub acknowledged_by: Option<String>,
-    /// All that happened, in order, numbered from 1.
+    /// In chronological order, numbered from 1.
     pub transitions: Vec<Transition>,
-    /// Which channels were told, and on what terms.
+    /// The notified channels and their event filters.
     pub told: Vec<NotifiedChannel>,
-    /// When the monitor was up while flapping kept it open. Boxed: each monitor and heartbeat has room for an incident.
+    /// When the monitor was up while flapping kept the incident open. Boxed because each monitor
+    /// and heartbeat stores an incident inline.
     pub up_spans: Box<UpSpans>,
-    /// What was observed after it opened.
+    /// Observations made after the incident opened.
     pub latest: Box<Latest>,
-    /// Its notifications that wait in the outbox.
+    /// The notifications that wait in the outbox.
     pub scheduled: Box<Scheduled>,
 }
 
 impl Incident {
-    /// The project that it belongs to.
     #[must_use]
     pub const fn project(&self) -> ProjectId {
         match &self.subject {
@@ -205,7 +190,7 @@ impl Incident {
         }
     }
 
-    /// One that opens now. It names no regions, and its first transition is still to come.
+    /// Creates an open incident without regions or transitions.
     #[must_use]
     pub fn new(
         id: IncidentId,
@@ -238,13 +223,13 @@ impl Incident {
         }
     }
 
-    /// Ended − started, once it ended.
+    /// The time from start to end, or `None` while the incident is open.
     #[must_use]
     pub fn duration(&self) -> Option<Duration> {
         self.ended_at.map(|end| end.since(self.started_at))
     }
 
-    /// Since when the monitor is up, while only flapping keeps the incident as it is.
+    /// When the monitor recovered, if only flapping keeps the incident open.
     #[must_use]
     pub fn up_since(&self) -> Option<Time> {
         self.up_spans.since.filter(|_| self.is_open())
@@ -263,7 +248,7 @@ impl Incident {
         self.up_spans.total(self.ended_at?)
     }
 
-    /// Whether it has not ended.
+    /// Whether the incident is unresolved, acknowledged or not.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.status != IncidentStatus::Resolved
@@ -275,8 +260,8 @@ impl Incident {
         self.transitions.last().map_or(0, |t| t.seq)
     }
 
-    /// Ends it, at a time neither before it began nor in the future. The transition that says so is
-    /// [`add`](Self::add)ed next.
+    /// Resolves the incident, clamping `at` between its start and `now`. The caller must then
+    /// [`add`](Self::add) the transition.
     pub fn end(&mut self, resolution: Resolution, at: Time, now: Time) {
         self.status = IncidentStatus::Resolved;
         self.resolution = Some(resolution);
@@ -284,8 +269,8 @@ impl Incident {
         self.resolved_at = Some(now);
     }
 
-    /// Adds what happened now as its last transition, under the scope that it has by now. Status,
-    /// scope and whatever else the transition changes are set before.
+    /// Appends a transition with the current scope. The caller must first update the status, the
+    /// scope and any other affected fields.
     pub fn add(
         &mut self,
         kind: TransitionKind,
@@ -312,7 +297,7 @@ impl Incident {
         self.transitions.push(transition);
     }
 
-    /// The transition that gave it its scope.
+    /// The last transition that set the scope.
     #[must_use]
     pub fn last_scoped(&self) -> Option<&Transition> {
         let mut newest_first = self.transitions.iter().rev();
@@ -321,7 +306,6 @@ impl Incident {
 }
 
 impl TransitionKind {
-    /// Whether it gives an incident its scope.
     #[must_use]
     pub const fn sets_scope(self) -> bool {
         matches!(self, Self::Opened | Self::Widened | Self::Narrowed)
@@ -337,87 +321,77 @@ pub enum Subject {
     System(SystemFacts),
 }
 
-/// What messages and pages say about a monitor.
+/// The monitor details shown in notifications and on pages.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MonitorFacts {
-    /// Its id.
     pub id: MonitorId,
-    /// Its name.
     pub name: String,
-    /// Its kind's word.
+    /// The name of the check type.
     pub kind: String,
-    /// Its target, redacted: no user info, query values `…`. Empty for a heartbeat, which has none.
+    /// The target without user info and with query values replaced by `…`. Empty for a heartbeat.
     pub target: String,
-    /// Whether the monitor is inverted.
     pub invert: bool,
-    /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// Its description and runbook URL.
+    /// The description and runbook URL.
     pub annotations: Annotations,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
 impl MonitorFacts {
-    /// The word for the kind of a heartbeat.
+    /// The `kind` of a heartbeat.
     pub const HEARTBEAT: &str = "heartbeat";
 
-    /// Whether it is a heartbeat: pinged by its job, not checked by agents.
     #[must_use]
     pub fn is_heartbeat(&self) -> bool {
         self.kind == Self::HEARTBEAT
     }
 }
 
-/// What messages and pages say about a system cause.
+/// The details of a system incident shown in notifications and on pages.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SystemFacts {
-    /// What it is about within its reason code: a region, a channel's name, a folder.
+    /// The region, channel name or directory that the reason code refers to.
     pub about: String,
-    /// One line for people.
+    /// One human-readable line.
     pub summary: String,
-    /// Names of what it affects, the worst first, bounded by [`AFFECTED_MAX`].
+    /// Names of the affected objects, worst first, limited to [`AFFECTED_MAX`].
     pub affected: Vec<String>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// Most affected names that a system incident lists; the summary counts the rest.
+/// The maximum number of affected names in a system incident. The summary counts the rest.
 pub const AFFECTED_MAX: usize = 50;
 
-/// One thing that happened to an incident.
+/// An event in an incident's timeline.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Transition {
     /// From 1, without gaps.
     pub seq: u32,
-    /// What happened.
     pub kind: TransitionKind,
-    /// When we decided it.
+    /// When the transition was decided.
     pub at: Time,
-    /// Who did it, when it was done by hand.
+    /// The author of a manual action.
     pub by: Option<String>,
-    /// What they said.
+    /// The author's note.
     pub note: String,
-    /// The scope after it.
+    /// The scope after the transition.
     pub scope: Scope,
-    /// When the condition for another scope began, where it widened or narrowed: it is decided later.
-    /// `None` also in incidents that the first version stored.
+    /// For a scope change, when its condition began, which is before the decision. `None` for other
+    /// transitions and in incidents stored by the first release.
     pub since: Option<Time>,
-    /// What it was decided on. `None` for system incidents and operator actions that decide nothing.
+    /// `None` for system incidents and operator actions that decide nothing.
     pub evidence: Option<Evidence>,
 }
 
-/// Who did something by hand, and what they said; the default where nobody did.
+/// The author and note of a manual action. Automatic transitions use the default.
 #[derive(Clone, Debug, Default)]
 pub struct Author {
-    /// Who.
     pub by: Option<String>,
-    /// What they said.
     pub note: String,
 }
 
 impl Author {
-    /// Somebody's, with a note that may be empty.
+    /// Creates an author with a note, which may be empty.
     #[must_use]
     pub fn of(by: String, note: impl Into<String>) -> Self {
         Self {
@@ -427,31 +401,31 @@ impl Author {
     }
 }
 
-/// What a transition was decided on; enough to answer "why was I paged?" for ever.
+/// The basis of a transition: a permanent answer to "why was I paged?".
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Evidence {
-    /// The rule that decided, in one line for people.
+    /// The deciding rule, as one human-readable line.
     pub rule: String,
-    /// The quorum policy's word: `majority`, `any`, `all` or a number.
+    /// The quorum policy: `majority`, `any`, `all` or a number.
     pub policy: String,
     /// How many regions must agree.
     pub required: u8,
-    /// What would have changed the decision, in one line for people.
+    /// What would have changed the decision, as one human-readable line.
     pub otherwise: String,
-    /// Every assigned region, sorted, each with the vote it had; none of a heartbeat.
+    /// Every assigned region with its vote, sorted. Empty for a heartbeat.
     pub regions: Vec<RegionEvidence>,
-    /// What a heartbeat's transition was decided on; `None` for monitors that agents check.
+    /// `None` for monitors that agents check.
     pub heartbeat: Option<HeartbeatFacts>,
 }
 
-/// How a region stood when a transition was decided.
+/// The state of a region's vote when a transition was decided.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Standing {
-    /// It voted Down.
+    /// Voted Down.
     Failing,
-    /// It voted Up.
+    /// Voted Up.
     Passing,
-    /// Its vote was older than the window, or its agents are gone.
+    /// The vote was older than the window, or the region's agents are gone.
     Stale,
     /// No vote yet, inconclusive, blind or quarantined.
     Abstaining,
@@ -466,43 +440,40 @@ words! {
 /// One region's part in a decision.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RegionEvidence {
-    /// The region's id.
     pub region: Region,
-    /// How it stood.
     pub standing: Standing,
-    /// Whether its Down vote was confirmed.
+    /// Whether the Down vote was confirmed.
     pub confirmed: bool,
-    /// Why it abstains or is stale; empty for a vote.
+    /// Why the region abstains or is stale. Empty if it voted.
     pub because: String,
-    /// Its agents' newest results.
+    /// The newest result of each agent.
     pub agents: Vec<AgentEvidence>,
 }
 
 /// One agent's part in a decision.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AgentEvidence {
-    /// The agent.
     pub agent: AgentId,
-    /// Its newest result's outcome, if it had any.
+    /// The outcome of the newest result, if any.
     pub outcome: Option<OutcomeKind>,
-    /// Why that was not Up.
+    /// Why the outcome was not Up.
     pub reason: Option<Reason>,
     /// The age of its newest result when the transition was decided.
     pub age: Duration,
-    /// The start of its present run of like results.
+    /// The start of the current streak of results with the same outcome.
     pub run_started: Option<Time>,
-    /// The length of that run.
+    /// The length of that streak.
     pub run_length: u32,
-    /// What its newest check reached, if that is known.
+    /// The trace of the newest check, if known.
     pub trace: Option<Arc<CheckTrace>>,
 }
 
-/// That a channel was told of an incident, so that it hears of its end whatever the routes say.
+/// A channel that was notified of an incident. It receives the resolution even if the routes
+/// change.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NotifiedChannel {
-    /// The channel.
     pub channel: ChannelId,
-    /// The events that the route which matched asked for, as they stood then; empty means all.
+    /// The event filter of the matching route at the time of the notification. Empty means all.
     pub events: Vec<String>,
     /// Whether `incident.opened` was put in its outbox.
     pub opened: bool,

@@ -21,32 +21,29 @@ pub struct Scheduled {
     pub dependencies: Dependencies,
 }
 
-/// One waiting outbox row.
+/// A waiting outbox entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct ScheduledRow {
-    /// The row's number in the outbox.
+    /// The entry's number in the outbox.
     pub id: u64,
-    /// The channel that it goes to.
     pub channel: ChannelId,
-    /// Why it waits.
     pub kind: ScheduledKind,
-    /// When it is evaluated next.
+    /// When the entry is evaluated next.
     pub due: Time,
 }
 
-/// Why a row waits.
+/// Why an outbox entry waits.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ScheduledKind {
-    /// It is an immediate notification that a silence or a dependency holds.
+    /// An immediate notification that a silence or a dependency holds.
     Held,
-    /// It is an escalation step.
+    /// An escalation step.
     Step,
-    /// It is the nth reminder, from 1.
+    /// The nth reminder, from 1.
     Reminder(u32),
 }
 
 impl ScheduledRow {
-    /// Whether it is a reminder.
     #[must_use]
     pub const fn is_reminder(&self) -> bool {
         matches!(self.kind, ScheduledKind::Reminder(_))
@@ -61,7 +58,7 @@ impl Scheduled {
         rows.find(|row| row.channel == channel && row.is_reminder() == is_reminder)
     }
 
-    /// Removes the row that [`Self::find`] returns.
+    /// Removes the entry that [`Self::find`] returns.
     pub(crate) fn remove(&mut self, channel: ChannelId, is_reminder: bool) {
         self.rows
             .retain(|row| row.channel != channel || row.is_reminder() != is_reminder);

@@ -1,23 +1,22 @@
-//! When a monitor was up while flapping kept its incident open.
+//! Tracks the periods in which a monitor was up while flapping kept its incident open.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// Spans that an incident keeps apart. Beyond them the two nearest become one, as long as both together.
+/// Above this limit, the two closest spans are merged, preserving their total duration.
 const SPANS_MAX: usize = 256;
 
-/// See the module.
+/// The periods in which a flapping monitor was up during an incident.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct UpSpans {
-    /// From when to when, in order.
+    /// The start and end of each completed span, in order.
     pub ended: Vec<(Time, Time)>,
-    /// Since when it has been up for the last time.
+    /// The start of the current span, if the monitor is up.
     pub since: Option<Time>,
 }
 
 impl UpSpans {
-    /// Whether the last span goes on.
     #[must_use]
     pub const fn is_up(&self) -> bool {
         self.since.is_some()
@@ -48,14 +47,14 @@ impl UpSpans {
         self.ended.iter().copied().chain(last)
     }
 
-    /// How long they lasted before `end`; `None` where there is none.
+    /// The total duration before `end`, or `None` if there are no spans.
     pub(super) fn total(&self, end: Time) -> Option<Duration> {
         self.all()
             .map(|(from, to)| to.min(end).since(from))
             .reduce(|a, b| a + b)
     }
 
-    /// What is left of a span without them; no end means that it goes on.
+    /// Subtracts the up spans from a period. A period without an end is ongoing.
     pub(crate) fn cut_from(
         &self,
         (mut from, to): (Time, Option<Time>),

@@ -11,9 +11,9 @@ use crate::time::Time;
 
 /// How long before its start a status page lists a window.
 pub const LISTED_AHEAD: Duration = Duration::from_hours(7 * 24);
-/// The most occurrences in a list.
+/// The maximum number of occurrences in a list.
 const LISTED_MAX: usize = 50;
-/// The most occurrences of one window in a list, so that a frequent one cannot displace the others.
+/// The limit per window, so that a frequent window cannot displace the others.
 const OCCURRENCES_MAX: usize = 16;
 
 /// Identifies one occurrence of a window, across restarts and edits that keep its start. It is not
@@ -29,13 +29,12 @@ pub struct WindowKey {
 /// One occurrence of a window, as a status page shows it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PublicWindow {
-    /// Its identity.
     pub key: WindowKey,
     /// When status pages begin to list it.
     pub announced_at: Time,
-    /// Its start, which is never before the window was saved.
+    /// Never before the window was saved.
     pub starts_at: Time,
-    /// Its end, which is before `planned_end` if the window was ended early.
+    /// Before `planned_end` if the window was ended early.
     pub ends_at: Time,
     /// The end according to the schedule.
     pub planned_end: Time,

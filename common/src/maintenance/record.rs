@@ -38,7 +38,6 @@ pub enum RecordKey {
 }
 
 impl Record {
-    /// Its key.
     #[must_use]
     pub fn key(&self) -> RecordKey {
         match self {
@@ -47,7 +46,6 @@ impl Record {
         }
     }
 
-    /// The project that it belongs to.
     #[must_use]
     pub fn project(&self) -> ProjectId {
         match self {
@@ -144,11 +142,8 @@ pub struct FormerIdentity {
     pub monitor: MonitorId,
     /// The time of the change.
     pub until: Time,
-    /// Its name.
     pub name: Name,
-    /// Its labels.
     pub labels: BTreeMap<String, String>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
@@ -175,25 +170,20 @@ impl FormerIdentity {
     }
 }
 
-/// What a window matches a monitor or heartbeat by.
+/// The attributes by which a window matches a monitor or heartbeat.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Identity<'a> {
-    /// Its name.
     pub name: &'a Name,
-    /// Its labels.
     pub labels: &'a BTreeMap<String, String>,
 }
 
 /// A monitor or heartbeat as it is configured now.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'a> {
-    /// Its ID.
     pub id: MonitorId,
-    /// Its name and labels.
     pub identity: Identity<'a>,
-    /// No window applies to it before this time.
+    /// No window applies before this time.
     pub created_at: Time,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 

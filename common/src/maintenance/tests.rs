@@ -1,4 +1,4 @@
-//! The past does not change, whatever happens to windows and monitors.
+//! Tests that changes to windows and monitors never alter past maintenance.
 
 use std::time::Duration;
 

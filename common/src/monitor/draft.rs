@@ -1,9 +1,9 @@
-//! Drafts: monitors as users give them, before anything was checked.
+//! Validation of drafts, which are monitors as the user specified them.
 //!
-//! A [`MonitorDraft`] is what the CLI, YAML and the API have in common: every field may be
-//! absent. [`MonitorDraft::check`] makes a [`MonitorSpec`] of it or says *everything* that is
-//! wrong, by the names that users write. What is stored or sent to an agent is read by way of a
-//! draft again, so that it passes the same checks.
+//! The CLI, YAML files and the API all produce a [`MonitorDraft`], in which every field is
+//! optional. [`MonitorDraft::check`] returns a [`MonitorSpec`] or *all* errors, with their
+//! user-facing field names. Monitors read from the store or received by an agent pass through the
+//! same validation.
 
 pub(super) mod bounds;
 pub(crate) mod common;
@@ -28,57 +28,51 @@ pub use super::kind::http::HttpDraft;
 pub(crate) use bounds::cut;
 pub use bounds::default_timeout;
 
-/// The interval where the user says nothing.
 pub const INTERVAL_DEFAULT: Duration = Duration::from_secs(30);
-/// Shortest interval.
 pub const INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// Longest interval; a monitor that looks less often watches nothing.
+/// Less frequent checks would be useless for monitoring.
 pub const INTERVAL_MAX: Duration = Duration::from_secs(31 * 86_400);
-/// Longest timeout that is chosen for the user: the smaller of this and the interval.
+/// The default timeout is the smaller of this and the interval.
 pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
-/// Shortest timeout.
 pub const TIMEOUT_MIN: Duration = Duration::from_millis(100);
-/// How long a region fails alone before that is an incident, where the user says nothing.
+/// The default time that a regional failure must last to open an incident.
 pub const REGIONAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
 /// The longest `down_after`.
 #[doc(hidden)]
 pub const DOWN_AFTER_MAX: Duration = Duration::from_hours(24);
-/// Most regions of one monitor.
+/// The maximum number of regions per monitor.
 pub const REGIONS_MAX: usize = 100;
-/// Most labels of one monitor.
+/// The maximum number of labels per monitor.
 pub const LABELS_MAX: usize = 32;
-/// Largest specification, as its meaning is written, in bytes: one stored value holds it.
+/// The maximum size of the check hash input, in bytes, so that a monitor fits in one stored value.
 pub const SPEC_MAX: usize = 24 * 1024;
 
-/// A monitor as a user gives it; what is absent has its default.
+/// An unvalidated monitor. Absent fields get their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct MonitorDraft {
-    /// The name.
     pub name: Option<String>,
-    /// What is done, with its flags.
+    /// The check type and its settings.
     pub kind: Option<KindDraft>,
     /// Whether up and down are swapped.
     pub invert: Option<bool>,
     /// The interval.
     pub every: Option<Duration>,
-    /// The bound of a whole check.
+    /// The timeout for the entire check.
     pub timeout: Option<Duration>,
-    /// The regions.
     pub regions: Option<Vec<String>>,
     /// `majority`, `any`, `all` or a number.
     pub quorum: Option<String>,
     /// Consecutive failures that make an agent vote Down.
     pub failures: Option<u32>,
-    /// Consecutive successes that make it vote Up again.
+    /// Consecutive successes that make an agent vote Up again.
     pub successes: Option<u32>,
-    /// How long a region fails alone before that is an incident; zero: never.
+    /// How long a regional failure must last to open an incident. Zero disables regional incidents.
     pub regional_after: Option<Duration>,
     /// How long an outage must last before an incident opens.
     #[doc(hidden)]
     pub down_after: Option<Duration>,
     /// `critical`, `warning` or `info`.
     pub severity: Option<String>,
-    /// The labels.
     pub labels: Option<BTreeMap<String, String>>,
     /// Channels by name or id.
     pub notify: Option<Vec<String>>,
@@ -88,30 +82,29 @@ pub struct MonitorDraft {
     pub annotations: AnnotationsDraft,
 }
 
-/// What a draft may refer to. `None` where it cannot be known here (on an agent, in a stored
-/// record): then it is taken as it is.
+/// The validation context: the objects that a draft may refer to. A `None` field skips that
+/// validation, as on an agent or for a stored record.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Known<'a> {
     /// The regions that exist; a draft without regions gets them all.
     pub regions: Option<&'a [Region]>,
     /// The channels that exist.
     pub channels: Option<&'a BTreeMap<Name, ChannelId>>,
-    /// What agents may reach; a URL that names a denied address is refused at once.
+    /// The addresses that agents may reach. A URL with a denied address is rejected.
     pub addresses: Option<&'a AddressPolicy>,
-    /// Says what is wrong with a certificate and the key that is given for it.
     pub client_certificates: Option<CheckClientCertificate>,
     /// The monitors and heartbeats that exist, and their dependencies.
     pub dependencies: Option<Scope<'a>>,
 }
 
-/// Says what is wrong with a certificate and its key, in one line that shows nothing of either.
+/// Validates a certificate and its key. The error is one line and reveals nothing of either.
 pub type CheckClientCertificate = fn(&ClientCertificate) -> Result<(), String>;
 
 impl MonitorDraft {
-    /// Makes a specification, or says everything that is wrong.
+    /// Validates the draft and applies defaults.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or refers to what does not exist.
+    /// Every field that is malformed, out of range, or refers to a missing object.
     pub fn check(&self, known: &Known<'_>) -> Result<MonitorSpec, Problems> {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a monitor", &mut problems);
@@ -171,18 +164,18 @@ impl MonitorDraft {
             return None;
         };
         let checked = kind.check(known.addresses);
-        let checked = checked.map_err(|below| problems.extend_below(kind.as_str(), below));
+        let checked = checked.map_err(|nested| problems.extend_below(kind.as_str(), nested));
         let checked = checked.ok()?;
         let client = checked
             .own_certificates()
             .and_then(|own| own.client.as_ref());
         if let Some((check, client)) = known.client_certificates.zip(client)
-            && let Err(wrong) = check(client)
+            && let Err(message) = check(client)
         {
             let field = format!("{}.client_key", kind.as_str());
             problems.add(
                 field,
-                wrong,
+                message,
                 "specify a matching certificate and private key",
             );
         }
@@ -190,7 +183,7 @@ impl MonitorDraft {
     }
 
     fn check_regions(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<Region> {
-        let Some(given) = &self.regions else {
+        let Some(input) = &self.regions else {
             let all = known.regions.unwrap_or_default().to_vec();
             if all.is_empty() {
                 let remedy = "create one with `vigilmon agent token add --region R --join`";
@@ -198,8 +191,8 @@ impl MonitorDraft {
             }
             return sorted(all);
         };
-        let mut regions = Vec::with_capacity(given.len());
-        for text in given {
+        let mut regions = Vec::with_capacity(input.len());
+        for text in input {
             match Region::parse(text.trim()) {
                 Ok(region) => {
                     note_unknown(&region, known, problems);
@@ -211,7 +204,7 @@ impl MonitorDraft {
                 }
             }
         }
-        if given.is_empty() {
+        if input.is_empty() {
             problems.add("regions", "a monitor needs at least one region", "");
         }
         let regions = sorted(regions);

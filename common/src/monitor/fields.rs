@@ -1,4 +1,4 @@
-//! The fields of a specification by the names that users write, to say what an edit changes.
+//! Lists a specification's fields by their user-facing names, to show what an edit changes.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::duration;
 use crate::id::ChannelId;
 use crate::name::Region;
 
-/// Every field, secrets marked as such. `channel` names a channel.
+/// All fields, with secrets marked. `channel` returns the name of a channel.
 #[must_use]
 pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<Field> {
     let regions: Vec<&str> = spec.regions.iter().map(Region::as_str).collect();
@@ -34,13 +34,12 @@ pub fn fields(spec: &MonitorSpec, channel: &dyn Fn(ChannelId) -> String) -> Vec<
     fields
 }
 
-/// The labels, of monitors and heartbeats.
 pub(crate) fn labels_field(labels: &BTreeMap<String, String>) -> Field {
     let labels: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v}")).collect();
     Field::new("labels", labels.join(","))
 }
 
-/// The channels beside those that routes pick, of monitors and heartbeats.
+/// The channels that are notified in addition to those that routes select.
 pub(crate) fn notify_field(notify: &[ChannelId], channel: &dyn Fn(ChannelId) -> String) -> Field {
     let notify: Vec<String> = notify.iter().map(|id| channel(*id)).collect();
     Field::new("notify", notify.join(","))

@@ -208,22 +208,22 @@ check_types! {
 
 /// The properties of a validated check. Types that connect to one server implement [`ServerCheck`] instead.
 pub trait Check {
-    /// The kind's word in JSON, YAML and tables.
+    /// The name of the check type in JSON, YAML and tables.
     fn as_str(&self) -> &'static str;
 
-    /// The host that it goes to, by which budgets and concurrency limits count.
+    /// The target host, which is the key for budgets and concurrency limits.
     fn host(&self) -> &str;
 
-    /// The address that it goes to, where that is known without a resolver.
+    /// The target's IP address, if it is known without a DNS lookup.
     fn address(&self) -> Option<IpAddr>;
 
-    /// The target as it may be shown: without anything secret.
+    /// The target with secrets redacted.
     fn target(&self) -> String;
 
-    /// The capabilities that an agent needs for it, without those of the first version.
+    /// The required agent capabilities, excluding those of the first release.
     fn needs(&self) -> Vec<&'static str>;
 
-    /// From which latency on an answer is Degraded.
+    /// The latency thresholds for a Degraded outcome.
     fn degraded_latency(&self) -> Option<DegradedLatency>;
 
     /// How long before its certificate or domain expires to send warnings; `None` for never.
@@ -234,14 +234,14 @@ pub trait Check {
         None
     }
 
-    /// The certificates that it brings along; `None` where it never speaks TLS.
+    /// The custom CA and client certificates. `None` if the check never uses TLS.
     fn own_certificates(&self) -> Option<&OwnCertificates>;
 
-    /// Writes what it asks and demands. Tags from 16 on are the kind's own, those from 100 on of the options that
-    /// kinds share. What is not set adds nothing.
+    /// Writes the request and assertions to the check hash input. Type-specific tags start at 16,
+    /// and those of shared options at 100. Unset fields write nothing.
     fn meaning(&self, bytes: &mut MeaningBytes);
 
-    /// Its fields by the names that users write, secrets marked as such.
+    /// The fields by their user-facing names, with secrets marked.
     fn fields(&self) -> Vec<Field>;
 
     /// The settings that determine who receives its secrets.
@@ -274,13 +274,13 @@ impl Kind {
         Some(domain)
     }
 
-    /// Whether the check resolves hostnames through a DNS server of its own.
+    /// Whether the check resolves hostnames through a custom DNS server.
     #[must_use]
     pub fn has_custom_resolver(&self) -> bool {
         self.needs().contains(&resolver::CAPABILITY)
     }
 
-    /// The first capability that a check of this kind needs and that is not among these.
+    /// The first required capability that is not in `capabilities`.
     #[must_use]
     pub fn lacks<T: AsRef<str>>(&self, capabilities: &[T]) -> Option<&'static str> {
         self.missing_capability(false, capabilities)
@@ -293,10 +293,10 @@ impl Kind {
         public_only: bool,
         capabilities: &[T],
     ) -> Option<&'static str> {
-        let is_known = |word: &str| capabilities.iter().any(|known| known.as_ref() == word);
+        let is_known = |capability: &str| capabilities.iter().any(|known| known.as_ref() == capability);
         let restriction = public_only.then_some(PUBLIC_ONLY);
         let mut needs = restriction.into_iter().chain(self.needs());
-        needs.find(|word| !is_known(word))
+        needs.find(|capability| !is_known(capability))
     }
 }
 
@@ -315,16 +315,17 @@ pub fn lacking(capability: &str) -> String {
     }
 }
 
-/// The `address` of a draft. With a backend named, nobody connects to the host itself.
+/// Validates a draft's `address`. The policy is skipped with `connect_to`, because the check then
+/// does not connect to the host.
 fn address_of(
-    given: Option<&str>,
+    input: Option<&str>,
     usage: address::AddressUse,
     options: &OptionsDraft,
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<HostPort> {
     let policy = policy.filter(|_| !options.names_backend());
-    HostPort::check(given, usage, policy, problems)
+    HostPort::check(input, usage, policy, problems)
 }
 
 #[cfg(test)]

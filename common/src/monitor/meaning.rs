@@ -1,9 +1,9 @@
-//! The hash of what a monitor means.
+//! Computes the check hash, which identifies the settings that affect a check's outcome.
 //!
-//! Both sides, all versions and everything stored must agree on these numbers, so they are made
-//! from a byte form of their own: a version, then for each field that is set a tag, a length and
-//! the bytes. Fields that a later version adds stay away while they are unset, so they change no
-//! hash of monitors that do not use them. Golden values in the tests hold it in place.
+//! Agents, coordinators and stored data of all versions must agree on the hash, so its input has a
+//! dedicated encoding: a version, then a tag, length and value for each field that is set. Unset
+//! fields are omitted, so a new field does not change existing hashes. Golden tests pin the
+//! encoding.
 
 use std::time::Duration;
 
@@ -12,24 +12,24 @@ use sha2::{Digest as _, Sha256};
 use super::MonitorSpec;
 use crate::identity;
 
-/// The hash of what a monitor means: kind, target, request, assertions and timeout; not its name,
-/// labels, severity, interval, regions or quorum. Votes made under another meaning do not count.
+/// The check hash. It covers the check type, target, request, assertions and timeout, but not the
+/// name, labels, severity, interval, regions or quorum. Votes with a different hash are ignored.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Meaning(pub u64);
 
 impl MonitorSpec {
-    /// What this monitor means.
+    /// The check hash.
     #[must_use]
     pub fn meaning(&self) -> Meaning {
         Meaning(identity::h(&self.meaning_bytes()))
     }
 
-    /// The canonical byte form of what this monitor means.
+    /// The canonical input of the check hash.
     pub(super) fn meaning_bytes(&self) -> Vec<u8> {
         let mut fields = MeaningBytes::begin(b"vigilmon.meaning.1");
         fields.span(1, self.timeout);
         if self.kind.http().is_none() {
-            // The first kind came without its word.
+            // HTTP predates this tag, and its hashes must not change.
             fields.text(2, self.kind.as_str());
         }
         if self.invert {
@@ -40,7 +40,7 @@ impl MonitorSpec {
     }
 }
 
-/// The byte form as it is written, field by field. A tag is never used for something else.
+/// The encoder for the check hash input. Tags must never be reused.
 #[derive(Debug)]
 pub struct MeaningBytes {
     bytes: Vec<u8>,
@@ -62,7 +62,7 @@ impl MeaningBytes {
         self.bytes.extend_from_slice(value);
     }
 
-    /// The digest of a value that is too long to stand here itself.
+    /// Writes the digest of a value that is too long to include.
     pub(super) fn digest(&mut self, tag: u8, value: &[u8]) {
         self.put(tag, &Sha256::digest(value));
     }
@@ -76,7 +76,7 @@ impl MeaningBytes {
         self.put(tag, &millis.to_be_bytes());
     }
 
-    /// Two texts under one tag, told apart by the length of the first.
+    /// Writes two length-prefixed strings under one tag.
     pub(super) fn pair(&mut self, tag: u8, first: &str, second: &str) {
         let mut inner = Self { bytes: Vec::new() };
         inner.text(0, first);

@@ -1,6 +1,6 @@
-//! Monitors: what to watch and how.
+//! Monitors and their specifications.
 //!
-//! A [`MonitorSpec`] is always valid: it is made from a [`draft`] by checking everything at once.
+//! A [`MonitorSpec`] is always valid, because it is created by validating a [`draft`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,38 +34,36 @@ pub use kind::*;
 pub use meaning::{Meaning, MeaningBytes};
 pub use status_set::{InvalidStatusSet, StatusSet};
 
-/// What to watch and how. Made only by checking a draft, so every combination in it is valid.
+/// The validated configuration of a monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct MonitorSpec {
-    /// The user's name for it, unique in its project among monitors and heartbeats.
+    /// Unique among the project's monitors and heartbeats.
     pub name: Name,
-    /// What is done to check it.
+    /// The check type and its settings.
     pub kind: Kind,
     /// Whether the monitor is up when its check fails, and down when it succeeds.
     pub invert: bool,
-    /// The time between two planned checks in one region; at least 1 s.
+    /// The time between scheduled checks in one region, at least 1 s.
     pub interval: Duration,
-    /// The bound of a whole check, redirects included; 100 ms up to `interval`.
+    /// The timeout for the entire check, including redirects. From 100 ms to `interval`.
     pub timeout: Duration,
-    /// The assigned regions, sorted, each once, at least one.
+    /// Sorted, unique and never empty.
     pub regions: Vec<Region>,
     /// How many regions must agree.
     pub quorum: Policy,
     /// Consecutive Down results that make an agent vote Down.
     pub failures: NonZeroU8,
-    /// Consecutive other results that make it vote Up again.
+    /// Consecutive successes that make an agent vote Up again.
     pub successes: NonZeroU8,
-    /// How long a region fails alone before that is an incident of its own; zero: never.
+    /// How long a regional failure must last to open an incident. Zero disables regional incidents.
     pub regional_after: Duration,
     /// How long an outage must last before an incident opens.
     #[doc(hidden)]
     pub down_after: Duration,
-    /// How bad it is when it is down.
     pub severity: Severity,
-    /// The user's labels.
     pub labels: BTreeMap<String, String>,
-    /// Channels beside those that the routes pick.
+    /// Channels that are notified in addition to those that routes select.
     pub notify: Vec<ChannelId>,
     /// The monitors and heartbeats that it depends on directly.
     pub depends_on: Vec<MonitorId>,
@@ -111,8 +109,8 @@ impl MonitorSpec {
         warnings
     }
 
-    /// Whether one region that fails alone, for long enough, is an incident: not where that is
-    /// switched off, nor where one region is a quorum by itself.
+    /// Whether a sustained failure in one region opens a regional incident. False if that is
+    /// disabled or the quorum is one region.
     #[must_use]
     pub fn has_regional_incidents(&self) -> bool {
         let quorum = Quorum::new(self.quorum, self.regions.len());
@@ -120,22 +118,16 @@ impl MonitorSpec {
     }
 }
 
-/// A monitor as it is stored: its specification and what only the coordinator knows.
+/// A stored monitor: its specification and the coordinator's metadata.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Monitor {
-    /// Its id.
     pub id: MonitorId,
-    /// What to watch and how.
     pub spec: MonitorSpec,
-    /// Whether its checks are suspended.
     pub paused: bool,
-    /// When it was first saved.
     pub created_at: Time,
-    /// When it was last saved.
     pub updated_at: Time,
-    /// Grows with every save: the etag.
+    /// Incremented on every save. Used as the ETag.
     pub version: u64,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
@@ -154,7 +146,7 @@ impl Monitor {
         }
     }
 
-    /// As it is when it is saved once more.
+    /// A copy with the next version and a new update time.
     #[must_use]
     pub fn saved_again(&self, now: Time) -> Self {
         Self {
@@ -165,14 +157,14 @@ impl Monitor {
     }
 }
 
-/// How bad it is when a monitor is down.
+/// The urgency of an incident or warning.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Severity {
-    /// Worth knowing.
+    /// Informational.
     Info,
-    /// Worth a look today.
+    /// Needs attention the same day.
     Warning,
-    /// Somebody should be woken.
+    /// Needs immediate attention.
     #[default]
     Critical,
 }
@@ -181,7 +173,7 @@ impl Severity {
     /// Every severity, lowest first.
     pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -191,7 +183,7 @@ impl Severity {
         }
     }
 
-    /// One severity lower, as a regional incident is; info stays info.
+    /// The next lower severity, used for regional incidents. `Info` is unchanged.
     #[must_use]
     pub const fn lower(self) -> Self {
         match self {

@@ -1,11 +1,11 @@
 //! Sets of HTTP statuses: `200`, `2xx`, `200,302`, `400-404`.
 //!
-//! A set is kept as sorted ranges that do not touch, so equal sets are equal however written.
+//! Ranges are sorted and merged, so different spellings of a set compare equal.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// The statuses that an answer may have. Never empty.
+/// The expected HTTP status codes. Never empty.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct StatusSet {
     ranges: Vec<(u16, u16)>,
@@ -14,13 +14,12 @@ pub struct StatusSet {
 /// The lowest and highest status; some servers go beyond the 599 of the standard.
 const BOUNDS: (u16, u16) = (100, 999);
 
-/// A text that is no set of statuses.
+/// The part of the input that could not be parsed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid status code, class or range")]
 pub struct InvalidStatusSet(pub String);
 
 impl StatusSet {
-    /// Whether the set has this status.
     #[must_use]
     pub fn contains(&self, status: u16) -> bool {
         self.ranges
@@ -28,7 +27,7 @@ impl StatusSet {
             .any(|(low, high)| (*low..=*high).contains(&status))
     }
 
-    /// Whether some redirect is in the set, so that redirects are answers and not to be followed.
+    /// Whether the set contains a 3xx status, in which case redirects are not followed by default.
     #[must_use]
     pub fn expects_redirect(&self) -> bool {
         self.ranges
@@ -83,8 +82,8 @@ fn range(part: &str) -> Result<(u16, u16), InvalidStatusSet> {
 
 impl fmt::Display for StatusSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (low, high)) in self.ranges.iter().enumerate() {
-            if place > 0 {
+        for (index, (low, high)) in self.ranges.iter().enumerate() {
+            if index > 0 {
                 f.write_str(",")?;
             }
             match (low, high) {

@@ -1,13 +1,12 @@
-//! Which characters names have: letters and digits of any script with the marks on them, and
-//! space, `.`, `_`, `-`.
+//! Validates the characters of names: letters and digits of any script, combining marks, space,
+//! `.`, `_` and `-`.
 //!
-//! Two names that look the same must be the same. So texts are composed (Unicode's form NFC, in
-//! which `ö` is one character however it was typed), and what nobody sees is refused. A joiner is
-//! taken where it changes how letters are written, by the rules of host names (RFC 5892,
-//! appendix A.1 and A.2).
+//! Identical-looking names must compare equal, so text is normalized to NFC and invisible
+//! characters are rejected. A joiner is allowed only where it affects rendering, by the rules for
+//! hostnames (RFC 5892, appendix A.1 and A.2).
 //!
-//! Letters of one script that look like those of another are not told apart: Latin `a` and
-//! Cyrillic `а` make two names.
+//! Homoglyphs from different scripts are not detected: Latin `a` and Cyrillic `а` are different
+//! names.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -24,15 +23,15 @@ use icu_properties::{
 use super::InvalidName;
 use crate::text::Lookalike;
 
-/// Most marks on one letter, as Unicode's security mechanisms (UTS 39, section 5.4) advise: more
-/// run into the lines above and below.
+/// The maximum number of combining marks per letter (UTS 39, section 5.4). More would overlap
+/// adjacent lines.
 const MARKS_MAX: usize = 4;
 
 const ZERO_WIDTH_NON_JOINER: char = '\u{200c}';
 const ZERO_WIDTH_JOINER: char = '\u{200d}';
 const MINUS: char = '\u{2212}';
 
-/// Letters and digits; among them numerals that are letters, such as the Chinese zero.
+/// Letters and digits, including letter-like numerals such as the Chinese zero.
 const LETTERS: GeneralCategoryGroup = GeneralCategoryGroup::Letter
     .union(GeneralCategoryGroup::DecimalNumber)
     .union(GeneralCategoryGroup::LetterNumber);
@@ -47,18 +46,18 @@ const JOINING: CodePointMapDataBorrowed<'static, JoiningType> = CodePointMapData
 const IGNORABLE: CodePointSetDataBorrowed<'static> =
     CodePointSetData::new::<DefaultIgnorableCodePoint>();
 
-/// What a character is to a name.
+/// The role of a character in a name.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Class {
     /// A letter or digit.
     Letter,
-    /// A mark on the letter before it.
+    /// A combining mark.
     Mark,
     /// `.`, `_`, `-` or a plain space.
     Separator,
-    /// Invisible, and taken between some letters.
+    /// Invisible, and allowed only between certain letters.
     Joiner,
-    /// In no name.
+    /// Never allowed.
     Other,
 }
 
@@ -68,7 +67,7 @@ impl Class {
             ' ' | '.' | '_' | '-' => return Self::Separator,
             ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER => return Self::Joiner,
             _ if c.is_ascii_alphanumeric() => return Self::Letter,
-            // Some of these count as letters or marks.
+            // Unicode classifies some ignorable code points as letters or marks.
             _ if c.is_ascii() || IGNORABLE.contains(c) => return Self::Other,
             _ => {}
         }
@@ -83,8 +82,7 @@ impl Class {
     }
 }
 
-/// The text in Unicode's composed form (NFC). Two texts that differ in nothing that a reader sees
-/// but in how accents were typed have the same.
+/// Normalizes text to NFC, so that different encodings of the same accents compare equal.
 #[must_use]
 pub fn composed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
@@ -93,7 +91,7 @@ pub fn composed(text: &str) -> Cow<'_, str> {
     NFC.normalize(text)
 }
 
-/// Labels with their values composed, as they are kept.
+/// Normalizes label values to NFC, their stored form.
 #[must_use]
 pub fn composed_values(
     labels: impl IntoIterator<Item = (String, String)>,
@@ -104,7 +102,7 @@ pub fn composed_values(
         .collect()
 }
 
-/// Whether two texts are the same in their composed forms, as labels are compared.
+/// Whether two strings are equal after NFC normalization. Used to compare labels.
 #[must_use]
 pub fn is_same(one: &str, other: &str) -> bool {
     one == other || composed(one) == composed(other)
@@ -120,13 +118,13 @@ pub fn has_labels<'a>(
     required.all(|(key, value)| labels.get(key).is_some_and(|own| is_same(own, value)))
 }
 
-/// Finds the first character of a composed text that a name cannot have at its place.
+/// Returns an error for the first invalid or misplaced character of NFC text.
 pub(super) fn check(text: &str) -> Result<(), InvalidName> {
     let mut marks = 0;
     let mut before = Class::Separator;
-    for (place, (at, c)) in text.char_indices().enumerate() {
+    for (index, (at, c)) in text.char_indices().enumerate() {
         let class = Class::of(c);
-        let fits = match class {
+        let is_valid = match class {
             Class::Letter | Class::Separator => true,
             Class::Mark => matches!(before, Class::Letter | Class::Mark) && marks < MARKS_MAX,
             Class::Joiner => {
@@ -135,12 +133,12 @@ pub(super) fn check(text: &str) -> Result<(), InvalidName> {
             }
             Class::Other => false,
         };
-        if !fits {
-            return Err(InvalidName::Character(remedy(c, place + 1)));
+        if !is_valid {
+            return Err(InvalidName::Character(remedy(c, index + 1)));
         }
         match class {
             Class::Mark => marks += 1,
-            // The letter and its marks go on behind it.
+            // A joiner does not reset the count of marks.
             Class::Joiner => continue,
             Class::Letter | Class::Separator | Class::Other => marks = 0,
         }
@@ -149,7 +147,7 @@ pub(super) fn check(text: &str) -> Result<(), InvalidName> {
     Ok(())
 }
 
-/// Whether a joiner changes how its neighbours are written.
+/// Whether a joiner affects the rendering of its neighbors.
 fn joins(before: &str, joiner: char, after: &str) -> bool {
     let Some(last) = before.chars().next_back() else {
         return false;
@@ -173,8 +171,8 @@ fn joins(before: &str, joiner: char, after: &str) -> bool {
         )
 }
 
-/// What to do about a character, which is the text's `place`th.
-fn remedy(c: char, place: usize) -> String {
+/// The fix for an invalid character. `position` starts at 1.
+fn remedy(c: char, position: usize) -> String {
     let code = u32::from(c);
     let known = Lookalike::of(c).map(|one| one.name);
     if c.is_whitespace() {
@@ -183,7 +181,7 @@ fn remedy(c: char, place: usize) -> String {
             '\n' | '\r' => "a line break",
             _ => known.unwrap_or("a whitespace character"),
         };
-        return format!("replace character {place}, {what} (U+{code:04X}), with a regular space");
+        return format!("replace character {position}, {what} (U+{code:04X}), with a regular space");
     }
     if IGNORABLE.contains(c) || c.is_control() || CATEGORY.get(c) == GeneralCategory::Format {
         let what = match c {
@@ -194,14 +192,14 @@ fn remedy(c: char, place: usize) -> String {
             '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}' => "a variation selector",
             _ => known.unwrap_or("an invisible character"),
         };
-        return format!("remove character {place}, {what} (U+{code:04X})");
+        return format!("remove character {position}, {what} (U+{code:04X})");
     }
     if c == MINUS || CATEGORY.get(c) == GeneralCategory::DashPunctuation {
         return format!("replace `{c}` with `-`");
     }
     if Class::of(c) == Class::Mark {
         return format!(
-            "remove character {place} (U+{code:04X}): combining marks must follow a letter, at \
+            "remove character {position} (U+{code:04X}): combining marks must follow a letter, at \
              most {MARKS_MAX} per letter"
         );
     }

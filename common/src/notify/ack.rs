@@ -1,7 +1,8 @@
-//! Links that acknowledge an incident without a sign-in.
+//! Signed links that acknowledge an incident without signing in.
 //!
-//! A link names incident and channel and is signed. It is made at sending and stored nowhere: viewers
-//! may read what is stored, and may not acknowledge. The caller holds the key; `sign` is its HMAC.
+//! A link identifies the incident and the channel. It is generated at delivery and never stored,
+//! because viewers can read stored data but must not acknowledge. The caller holds the key and
+//! passes its HMAC function as `sign`.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,9 +12,9 @@ use super::body::Body;
 use crate::id::{ChannelId, IncidentId, ProjectId};
 use crate::public_url::without_project;
 
-/// Keeps these signatures apart from all else that the key signs.
+/// Domain separation from other uses of the key.
 const PURPOSE: &[u8] = b"acknowledge\0";
-/// How much of the HMAC a link carries, in bytes.
+/// The length of the truncated HMAC, in bytes.
 const SIGNATURE_LEN: usize = 16;
 
 /// [`link_in`] for the `default` project.
@@ -39,22 +40,22 @@ pub fn link_in(
     Some(format!("{public_url}/ack/{token}"))
 }
 
-/// What the last part of a link names; `None` unless this key made it.
-pub fn verify(given: &str, sign: impl Fn(&[u8]) -> Vec<u8>) -> Option<(IncidentId, ChannelId)> {
-    let bytes = URL_SAFE_NO_PAD.decode(given).ok()?;
+/// Decodes the last path segment of a link. Returns `None` unless its signature is valid.
+pub fn verify(input: &str, sign: impl Fn(&[u8]) -> Vec<u8>) -> Option<(IncidentId, ChannelId)> {
+    let bytes = URL_SAFE_NO_PAD.decode(input).ok()?;
     let (incident, rest) = bytes.split_first_chunk()?;
     let incident = IncidentId::from_bytes(*incident);
     let channel = ChannelId::from_bytes(*rest.first_chunk()?);
-    // By digests, so that the time taken does not tell how much of a guess was right.
-    let is_ours = Sha256::digest(given) == Sha256::digest(token(incident, channel, sign));
-    is_ours.then_some((incident, channel))
+    // Compare digests to prevent timing attacks.
+    let is_valid = Sha256::digest(input) == Sha256::digest(token(incident, channel, sign));
+    is_valid.then_some((incident, channel))
 }
 
 fn token(incident: IncidentId, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) -> String {
     let mut bytes = [*incident.as_bytes(), *channel.as_bytes()].concat();
     let signature = sign(&[PURPOSE, &bytes].concat());
     bytes.extend(signature.into_iter().take(SIGNATURE_LEN));
-    // Makes the link end with a letter: chat programs leave a last `-` or `_` out of a link.
+    // End the link with a letter, because chat clients exclude a trailing `-` or `_`.
     bytes.push(0);
     URL_SAFE_NO_PAD.encode(bytes)
 }

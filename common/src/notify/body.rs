@@ -1,11 +1,10 @@
-//! The webhook body: what a machine is told of a transition, frozen when the row is made.
+//! The webhook payload of an event, which is serialized once when the outbox entry is created.
 //!
-//! The shape and the order of its fields are the contract with receivers. Every
-//! time in it is absolute, so that a body says the same on its last attempt as on its first.
-//! Messages to people are rendered from the same body ([`crate::notify::message`]): what an
-//! operator edits later does not change what was said.
+//! The structure and field order are a public contract. All times are absolute, so the payload is
+//! identical in every attempt. Human-readable notifications are rendered from it
+//! ([`crate::notify::message`]), so later edits do not change them.
 //!
-//! What this module does not do: it decides neither whether an event is sent nor to whom.
+//! This module does not decide whether or where an event is sent.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,24 +23,22 @@ mod heartbeat;
 
 pub use heartbeat::HeartbeatPart;
 
-/// An event as receivers of webhooks get it.
+/// A webhook payload.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Body {
-    /// What happened: `incident.opened`, `system.resolved`, `test` …
+    /// The event type, such as `incident.opened`, `system.resolved` or `test`.
     #[serde(rename = "type")]
     pub event: String,
-    /// When it was decided.
+    /// When the event was decided.
     pub timestamp: Time,
-    /// What it happened to.
     pub data: Data,
 }
 
-/// What an event is about. A `test` is about nothing.
+/// The details of an event. Empty for `test`.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct Data {
     /// The incident after the transition.
     pub incident: Option<IncidentPart>,
-    /// What changed it.
     pub transition: Option<TransitionPart>,
     /// The monitor as it was when the notification was created; `null` for system incidents.
     pub monitor: Option<MonitorPart>,
@@ -50,17 +47,17 @@ pub struct Data {
     /// The reason with which the incident opened. Present only if `reason` differs from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_reason: Option<ReasonPart>,
-    /// How the assigned regions stood; `null` for system incidents.
+    /// The votes of the assigned regions; `null` for system incidents.
     pub regions: Option<RegionsPart>,
-    /// The heartbeat's own facts, of heartbeats alone.
+    /// Only for heartbeats.
     pub heartbeat: Option<HeartbeatPart>,
-    /// The step of a route that tells this channel, present where one does.
+    /// Present only if an escalation step caused the notification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<StepPart>,
-    /// The cause within Vigilmon, present in `system.*` alone.
+    /// Present only in `system.*` events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system: Option<SystemPart>,
-    /// What is no outage yet, present in `monitor.*` alone; `incident` is `null` then.
+    /// Present only in `monitor.*` events, whose `incident` is `null`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<WarningPart>,
 }
@@ -91,7 +88,7 @@ pub struct TransitionPart {
     pub kind: String,
     pub at: Time,
     pub by: Option<String>,
-    /// What somebody said; present only where somebody did.
+    /// The author's note. Omitted if empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub note: String,
 }
@@ -131,23 +128,23 @@ pub struct RegionsPart {
     pub passing: Vec<String>,
     pub stale: Vec<String>,
     pub abstaining: Vec<String>,
-    /// How many must agree.
+    /// The number of regions required for a quorum.
     pub required: u8,
-    /// How many there are.
+    /// The total number of regions.
     pub assigned: usize,
 }
 
-/// Why a channel hears of an incident later than others: nobody has taken it.
+/// The escalation step that notifies a channel of an unacknowledged incident.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct StepPart {
     pub route: String,
-    /// Which step of the route, from 1.
+    /// The step's position in the route, from 1.
     pub number: usize,
-    /// How long after the incident began, or became global.
+    /// The delay after the incident opened or became global.
     pub after_seconds: Seconds,
 }
 
-/// A cause within Vigilmon, within an event.
+/// The details of a system incident within an event.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct SystemPart {
     pub about: String,
@@ -160,14 +157,12 @@ pub struct SystemPart {
 pub struct WarningPart {
     /// The same in all events of one warning.
     pub id: String,
-    /// How bad it is.
     pub severity: String,
-    /// What was seen.
     pub reason: ReasonPart,
-    /// Answers are slower than this; of `monitor.degraded` alone.
+    /// The exceeded latency threshold. Only in `monitor.degraded`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub threshold_ms: Option<u64>,
-    /// For how long they were; of `monitor.degraded_cleared` alone.
+    /// How long the monitor was degraded. Only in `monitor.degraded_cleared`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<Seconds>,
     /// The threshold that was reached, in days before expiry. This and `expires_at` are present in
@@ -184,7 +179,7 @@ pub struct WarningPart {
     pub url: String,
 }
 
-/// A span as JSON says it: seconds, with milliseconds only where there are any.
+/// A duration serialized as seconds: an integer unless it has milliseconds.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq)]
 #[serde(from = "f64")]
 pub struct Seconds(pub Duration);
@@ -205,8 +200,8 @@ impl From<f64> for Seconds {
 }
 
 impl Body {
-    /// The event of an incident's last transition; `None` before the first. `public_url` is the
-    /// coordinator's address for people, without a slash at its end.
+    /// The event for an incident's last transition, or `None` if it has none. `public_url` has no
+    /// trailing slash.
     #[must_use]
     pub fn of_incident(event: &str, incident: &Incident, public_url: &str) -> Option<Self> {
         let transition = incident.transitions.last()?;
@@ -217,8 +212,8 @@ impl Body {
         })
     }
 
-    /// The event of a step: the incident as it stands, with the transition that gave it its scope,
-    /// whatever was said since.
+    /// The event for an escalation step: the incident's current state with the transition that set
+    /// its scope, ignoring later ones.
     #[must_use]
     pub fn of_step(
         event: &str,
@@ -232,7 +227,7 @@ impl Body {
         Some(body)
     }
 
-    /// The same of a reminder, and of a message that a silence held back.
+    /// Like `of_step`, for reminders and held notifications.
     pub(super) fn as_it_stands(
         event: &str,
         incident: &Incident,
@@ -246,8 +241,8 @@ impl Body {
         })
     }
 
-    /// What watchers are told of an incident's last transition, whatever routes say; `None` where
-    /// no type of event stands for it.
+    /// The event that watch streams receive for an incident's last transition, regardless of
+    /// routes. `None` if the transition has no event type.
     #[must_use]
     pub fn of_transition(incident: &Incident, public_url: &str) -> Option<Self> {
         let last = incident.transitions.last()?;
@@ -340,17 +335,17 @@ impl Body {
         serde_json::to_string(self).expect("every map in a body has text keys")
     }
 
-    /// Reads a frozen body back.
+    /// Parses a stored payload.
     ///
     /// # Errors
-    /// The text is not an event: the row was not made by this product.
+    /// The text is not a valid event, so Vigilmon did not create the outbox entry.
     pub fn from_json(text: &str) -> Result<Self, serde_json::Error> {
         serde_json::from_str(text)
     }
 }
 
 impl Data {
-    /// How bad the incident or the warning is.
+    /// The severity of the incident or warning.
     #[must_use]
     pub fn severity(&self) -> Option<Severity> {
         let of_incident = self.incident.as_ref().map(|it| &it.severity);
@@ -358,7 +353,7 @@ impl Data {
         of_incident.or(of_warning)?.parse().ok()
     }
 
-    /// The coordinator's address as its links have it, without a slash at its end.
+    /// The public URL, derived from the event's link, without a trailing slash.
     #[must_use]
     pub fn public_url(&self) -> Option<&str> {
         let of_incident = self.incident.as_ref().map(|it| &it.url);
@@ -366,7 +361,7 @@ impl Data {
         of_incident.or(of_warning)?.rsplitn(3, '/').nth(2)
     }
 
-    /// As JSON, by itself.
+    /// Serializes only the `data` object.
     #[must_use]
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("every map in a body has text keys")

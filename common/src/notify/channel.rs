@@ -1,4 +1,4 @@
-//! Channels that messages go to, and routes that pick them.
+//! Notification channels, and the routes that select them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,26 +19,23 @@ use crate::time::Time;
 /// The maximum number of incidents that a warning lists by name.
 const LISTED_MAX: usize = 5;
 
-/// Where messages go.
+/// A destination for notifications.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Channel {
-    /// Its id.
     pub id: ChannelId,
-    /// The user's name for it.
     pub name: Name,
-    /// What it is and where it leads; secrets are sealed, so this may be stored and shown.
+    /// The channel type and its settings. Secrets are encrypted, so this is safe to store and
+    /// display.
     pub kind: ChannelKind,
-    /// Gets a copy of what this one cannot deliver; one hop.
+    /// Receives a copy of undeliverable notifications. Copies are not forwarded again.
     pub fallback: Option<ChannelId>,
     /// The time zone in which its notifications show times.
     pub time_zone: Zone,
-    /// Switched off, and why: a receiver that answered 410.
+    /// Why the channel was disabled, such as an HTTP 410 response.
     pub disabled: Option<String>,
-    /// When it was first saved.
     pub created_at: Time,
-    /// Grows with every save: the etag.
+    /// Incremented on every save. Used as the ETag.
     pub version: u64,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
@@ -127,43 +124,39 @@ impl Channel {
     }
 }
 
-/// What a channel is. Secrets (URLs that are keys, signing secrets) are sealed bytes: only the
-/// coordinator's notifier opens them.
+/// A channel type with its settings. Secrets, including URLs that act as keys, are encrypted, and
+/// only the coordinator's notifier decrypts them.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ChannelKind {
     /// Standard Webhooks.
     Webhook {
-        /// Where it leads, redacted, for people.
+        /// The redacted destination, for display.
         shown: String,
-        /// The sealed URL.
         url: Sealed,
-        /// The sealed `whsec_…` signing secret.
+        /// The `whsec_…` signing secret.
         secret: Sealed,
-        /// Makes the body. Sealed, since some receivers take their key in the body.
+        /// The body template. Encrypted because some services expect their key in the body.
         template: Option<Sealed>,
-        /// Further headers, by name.
+        /// Additional headers, by name.
         headers: BTreeMap<String, StoredValue>,
     },
     /// One of [`SERVICES`].
     Post {
-        /// Which.
         service: &'static Service,
-        /// Where it leads, redacted, for people.
+        /// The redacted destination, for display.
         shown: String,
-        /// What is set, by name.
         settings: BTreeMap<String, StoredValue>,
     },
-    /// Mail by the operator's relay.
+    /// Email through the operator's SMTP server.
     Email {
-        /// Who gets it.
         to: Vec<String>,
     },
-    /// The inbox of the demonstration: kept by the coordinator, shown on `/demo`.
+    /// The demo inbox, which the coordinator keeps and shows on `/demo`.
     Inbox,
 }
 
 impl ChannelKind {
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
@@ -174,7 +167,7 @@ impl ChannelKind {
         }
     }
 
-    /// Where it leads, for people; shows no secret.
+    /// The destination for display, without secrets.
     #[must_use]
     pub fn target(&self) -> String {
         match self {
@@ -247,13 +240,14 @@ impl ChannelKind {
         }
     }
 
-    /// Whether this event opens an alert that stays until the receiver is told of its end.
+    /// Whether this event opens an alert that remains open until the service receives the
+    /// resolution.
     #[must_use]
     pub fn opens_alert(&self, body: &Body) -> bool {
         matches!(self, Self::Post { service, .. } if service.opens_alert.is_some_and(|it| it(body)))
     }
 
-    /// The words for the kinds that users may choose.
+    /// The names of the channel types that users can create.
     #[must_use]
     pub fn choices() -> Vec<&'static str> {
         let services = SERVICES.iter().map(|service| service.name);
@@ -265,12 +259,12 @@ impl ChannelKind {
     }
 }
 
-/// A value that users set.
+/// The value of a channel setting or header.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum StoredValue {
-    /// It may be shown.
+    /// Safe to display.
     Plain(String),
-    /// It may not.
+    /// Never displayed.
     Secret(Sealed),
 }
 
@@ -278,63 +272,55 @@ pub enum StoredValue {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Sealed(pub Vec<u8>);
 
-/// Picks channels for transitions. An absent matcher matches all, an absent scope only `global`.
+/// Selects channels for events. An empty matcher matches everything, except as noted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Route {
-    /// Its id.
     pub id: RouteId,
-    /// The user's name for it.
     pub name: Name,
-    /// Severities that it takes; empty means all.
     pub severity: Vec<Severity>,
     /// Labels that a monitor must have.
     pub labels: BTreeMap<String, String>,
-    /// Monitors that it takes, by name; empty means all.
     pub monitors: Vec<Name>,
-    /// Events that it takes, of [`event::ALL`]; empty means all but `system`.
+    /// A subset of [`event::ALL`]. Empty means all except `system`.
     pub events: Vec<String>,
-    /// Scopes that it takes; empty means global.
+    /// Empty means global only.
     pub scopes: Vec<Scope>,
-    /// The channels that it leads to.
+    /// The channels to notify immediately.
     pub to: Vec<ChannelId>,
-    /// Who hears of it later, unless somebody takes it before.
+    /// The escalation steps.
     pub then: Vec<Step>,
-    /// How long after they were told its channels are first reminded.
+    /// The delay between a channel's notification and its first reminder.
     pub remind: Option<Duration>,
-    /// When it was first saved.
     pub created_at: Time,
-    /// Grows with every save: the etag.
+    /// Incremented on every save. Used as the ETag.
     pub version: u64,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// Who else is told of an incident that nobody has taken for a while.
+/// An escalation step: additional channels to notify if an incident remains unacknowledged.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Step {
-    /// How long after the incident began, or became global.
+    /// The delay after the incident opened or became global.
     pub after: Duration,
-    /// The channels that it leads to.
     pub to: Vec<ChannelId>,
 }
 
-/// The words of a route's `event` list.
+/// The event names that a route can match.
 pub mod event {
-    /// An incident began.
+    /// An incident was opened.
     pub const OPENED: &str = "opened";
-    /// It changed: scope, acknowledgement, comment.
+    /// An incident changed scope, was acknowledged or received a comment.
     pub const UPDATED: &str = "updated";
-    /// It ended.
+    /// An incident was resolved.
     pub const RESOLVED: &str = "resolved";
-    /// A monitor's answers are slow, and no longer.
+    /// A monitor became degraded or stopped being degraded.
     pub const DEGRADED: &str = "degraded";
-    /// A certificate ends soon.
+    /// A certificate expires soon.
     pub const CERTIFICATE_EXPIRING: &str = "certificate_expiring";
     /// A domain registration expires soon.
     pub const DOMAIN_EXPIRING: &str = "domain_expiring";
-    /// Vigilmon's own incidents; sent by routes that name it.
+    /// System incidents, which a route must list explicitly.
     pub const SYSTEM: &str = "system";
-    /// Every word that this version knows.
     pub const ALL: [&str; 7] = [
         OPENED,
         UPDATED,
@@ -344,15 +330,15 @@ pub mod event {
         DOMAIN_EXPIRING,
         SYSTEM,
     ];
-    /// Those of a monitor's incidents.
+    /// The events of monitor incidents.
     pub const OF_INCIDENTS: [&str; 3] = [OPENED, UPDATED, RESOLVED];
 }
 
-/// Refuses a fallback that leads back to its own channel. A copy makes one hop, but two channels
-/// that are each other's fallback would leave both without any.
+/// Rejects fallback cycles. A copy is forwarded only once, but two channels that fall back to each
+/// other would have no independent fallback.
 ///
 /// # Errors
-/// `fallback` does not exist, or following fallbacks from it comes back to `channel`.
+/// `fallback` does not exist, or its fallback chain leads back to `channel`.
 pub fn check_fallback(
     channel: ChannelId,
     fallback: ChannelId,
@@ -363,7 +349,7 @@ pub fn check_fallback(
         problems.add_dangling("fallback", format!("no channel has the ID {fallback}"), "");
     }
     let mut at = Some(fallback);
-    // Every step visits another channel, or there is a cycle that does not hold this one.
+    // The iteration limit ends the search in a cycle that does not include `channel`.
     for _ in 0..=channels.len() {
         match at {
             Some(id) if id == channel => {

@@ -1,20 +1,18 @@
-//! Texts for chat services: one line, no longer than the service takes, none of it read as markup.
+//! Escapes and truncates untrusted text for chat services. Each service supplies its own escapes
+//! and limits.
 //!
-//! What a target or a person said may hold anything. Lengths are counted in UTF-16 units: services
-//! differ in what they call a character, and no way of counting code points counts more.
+//! Lengths are in UTF-16 units, an upper bound for the various ways in which services count
+//! characters.
 //!
-//! Escapes differ between services, and Slack's payload also goes to services that do not know
-//! Slack's: Mattermost and Rocket.Chat call everybody for a plain `@all`. So mentions and links with
-//! a text of their own are broken by a character without width, which all of them show as nothing and
-//! none takes for a part of a name.
-//!
-//! What this module does not do: it knows no service; each brings its own escapes and limits.
+//! Escaping is not sufficient: Slack payloads also go to Mattermost and Rocket.Chat, where a plain
+//! `@all` notifies everyone. Mentions and masked links are therefore broken with a zero-width
+//! space, which no service displays or treats as part of a name.
 
 use url::Url;
 
 use super::message::{DESCRIPTION, Fact, LABELS, Message, RUNBOOK};
 
-/// Longest link that is passed on, in UTF-16 units.
+/// Maximum length of a link, in UTF-16 units.
 pub(super) const LINK_MAX: usize = 1000;
 /// Longest runbook link after percent-encoding. It leaves room for the facts in every service.
 const RUNBOOK_LINK_MAX: usize = 2048;
@@ -33,23 +31,23 @@ const FACT_LIMITS: [(usize, usize); 5] = [
     (60, 60),
 ];
 
-/// What breaks a mention: a zero-width space.
+/// The zero-width space that breaks mentions.
 pub(super) const BREAK: char = '\u{200b}';
 
-/// The length of a text as services count it, at most.
+/// The length in UTF-16 units.
 pub(super) fn size(text: &str) -> usize {
     text.chars().map(char::len_utf16).sum()
 }
 
-/// The text as one line of at most `max` units after escaping; what was cut ends with `…`. An
-/// escape is never cut in two. `escape` is given each character with the next one.
+/// Escapes text as one line of at most `max` units. Truncation appends `…` and never splits an
+/// escape sequence. `escape` receives each character and the next one.
 pub(super) fn fit(
     text: &str,
     max: usize,
     escape: impl Fn(char, Option<char>) -> Option<&'static str>,
 ) -> String {
     let mut out = String::with_capacity(text.len().min(max));
-    // `cut` is the last place behind which there is room for the mark.
+    // `cut` is the last offset that leaves room for the ellipsis.
     let (mut units, mut cut) = (0, 0);
     let mut buffer = [0; 4];
     let plain: String = text
@@ -78,14 +76,14 @@ pub(super) fn fit(
     out
 }
 
-/// As [`fit`], for a service that shows plain text but makes a link of every address.
+/// As [`fit`], for a plain text service that turns URLs into links.
 pub(super) fn fit_plain(text: &str, max: usize) -> String {
     fit(text, max, |c, next| {
         (c == ':' && next == Some('/')).then_some(":\u{200b}")
     })
 }
 
-/// The title behind its sign, as plain text.
+/// The marker symbol and the title, as plain text.
 pub(super) fn plain_title(message: &Message) -> String {
     fit_plain(
         &format!("{} {}", message.marker.sign(), message.title),
@@ -116,7 +114,7 @@ pub(super) fn fit_lines(text: &str, max: usize, fit: impl Fn(&str, usize) -> Str
 /// As [`fit_facts`], as lines of plain text that take at most `room` bytes in JSON, line ends
 /// included.
 pub(super) fn plain_facts(message: &Message, runbook: Option<String>, room: usize) -> Vec<String> {
-    // Its two quotes count for the line end.
+    // The two JSON quotes account for the escaped line break.
     let bytes = |fact: &Fact| serde_json::Value::from(fact.to_string()).to_string().len();
     let facts = fit_facts(message, runbook, room, fit_plain, bytes);
     facts.iter().map(Fact::to_string).collect()
@@ -240,8 +238,8 @@ fn label_list(shown: &[&str], total: usize) -> String {
     }
 }
 
-/// Whether a service may read a mention, or a link behind a text of its own, from here on: `@all`,
-/// `<!here>`, `<https://…|text>`, `[text](https://…)`. The `@` within a mail address is none.
+/// Whether `c` could start a mention or a masked link: `@all`, `<!here>`, `<https://…|text>`,
+/// `[text](https://…)`. The `@` in an email address does not.
 fn begins_markup(before: Option<char>, c: char, after: Option<char>) -> bool {
     let Some(after) = after.filter(|after| !after.is_whitespace()) else {
         return false;
@@ -254,14 +252,14 @@ fn begins_markup(before: Option<char>, c: char, after: Option<char>) -> bool {
     }
 }
 
-/// Line breaks and other control characters, and those that turn the direction of what follows.
+/// Whether `c` is a line break, a control character or a bidirectional override.
 fn misleads(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// A link as it may stand between a service's own brackets; `None` for one that leads nowhere or
-/// is too long to be one of ours.
+/// Encodes a URL for use inside a service's link markup. Returns `None` if it is too long or not a
+/// valid HTTP(S) URL.
 pub(super) fn link(text: &str) -> Option<String> {
     link_within(text, LINK_MAX)
 }

@@ -1,37 +1,34 @@
-//! The outbox machine: when which row is tried, and what becomes of it. No sockets, no store.
+//! The outbox state machine: schedules delivery attempts and records their outcomes, without I/O.
 //!
-//! # The rules
-//! - One line per subject and channel: the next row is tried when the one before it is settled, so
-//!   Up never overtakes Down. A bad receiver delays only its own queue.
-//! - A failed row is tried again after a growing, random wait ([`backoff`]), for [`EXPIRY`]; a
-//!   receiver's `Retry-After` holds back its whole queue. When a failing channel takes a row again,
-//!   the others that wait for it are tried at once.
+//! A *row* is an outbox entry. It is *settled* once it is sent, suppressed, superseded or dead.
+//!
+//! # Rules
+//! - The entries of one subject and channel form a *line* and are delivered in order, so Up never
+//!   overtakes Down. A failing channel delays only its own queue.
+//! - Failures are retried with jittered [`backoff`] for [`EXPIRY`]. `Retry-After` pauses the whole
+//!   queue. When a failing channel accepts an entry, the others are retried immediately.
 //! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
-//! - Its fallback gets a copy after a refusal of the message, [`COPY_AFTER_FAILURES`] failed attempts
-//!   or [`COPY_AFTER`]; the row itself is still tried. What comes later on the same line is copied at
-//!   once, since who was told of a beginning is told of the end. A copy makes no further hop. One
-//!   that nobody tried yet when the row gets through, of a subject that the fallback knows nothing
-//!   of, is superseded; a row that was tried never is.
-//! - Nothing got through for [`FAILING_AFTER`], or a row is given up: the channel is reported as
-//!   failing, until something gets through.
-//! - Of a mail channel's receivers some may refuse what others take. The row is delivered then. Who
-//!   refused it for good is not asked again; whoever refused it for a while gets a row apart, in a
-//!   line and a queue of its own: it delays nobody and counts for neither the channel nor its
-//!   fallback. While one waits, what follows on the line is split before it is tried, so that each
-//!   receiver gets all messages of a subject in order.
-//! - A step waits outside of its line until it is due; then the owner of its incident is asked, and
-//!   the row that it answers with is sent like any other, or ends. A newer step of the same
-//!   incident to the same channel takes its place.
-//! - In a storm, a channel that people read gets what waits as one digest ([`pace`]). Its rows share
-//!   the attempt and the answer, and each is settled on its own.
-//! - A row that tells of a `channel test` is tried once and counts for nothing else.
+//! - The fallback channel gets a copy after a rejection, [`COPY_AFTER_FAILURES`] failed attempts or
+//!   [`COPY_AFTER`], while retries continue. Later entries of the line are copied immediately, so
+//!   the fallback also receives the resolution. Copies are not copied again. Delivery of the
+//!   original supersedes its copy only if no copy about that subject was attempted.
+//! - After [`FAILING_AFTER`] without a delivery, or when an entry is given up, the channel is
+//!   reported as failing until a delivery succeeds.
+//! - An email is delivered once any recipient accepts it. Permanently rejected recipients are not
+//!   retried. A temporarily rejected one gets a separate entry, line and queue, which affect no
+//!   other recipient, the channel's health or its fallback. While that entry is pending, later
+//!   entries of the line are split too, to preserve the order for each recipient.
+//! - An escalation step waits outside its line until it is due. The incident's owner then releases
+//!   or withdraws it. A newer step for the same incident and channel supersedes it.
+//! - In an alert storm, channels that people read get pending entries as one digest ([`pace`]). The
+//!   entries share an attempt and its outcome, but are settled individually.
+//! - A `channel test` is attempted once, and its failure affects nothing else.
 //!
-//! Every row ends as sent, suppressed, superseded or dead. After a crash the machine is filled
-//! again with the rows of the store and goes on; an attempt whose outcome was not saved is made
-//! again under the same key.
+//! After a crash, the entries are reloaded from the store. An attempt whose outcome was not saved
+//! is repeated with the same idempotency key.
 //!
-//! # The caller's part
-//! Save [`Effects::changes`] in one commit before anything else that the effects ask for.
+//! # Caller requirements
+//! Save [`Effects::changes`] in one commit before executing any other effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -69,26 +66,26 @@ use settled::Settled;
 use step::Step;
 use waiting::Waiting;
 
-/// How long a row is tried.
+/// How long an entry is retried.
 pub const EXPIRY: Duration = Duration::from_secs(24 * 3_600);
-/// How long a failure that a setting of our own causes is tried.
+/// The retry period for failures caused by the coordinator's own configuration.
 pub const DOUBT: Duration = Duration::from_secs(300);
-/// After how many failed attempts the fallback gets its copy.
+/// The number of failed attempts after which the fallback channel gets a copy.
 pub const COPY_AFTER_FAILURES: u32 = 3;
-/// After what time the fallback gets its copy, whatever was tried.
+/// The time after which the fallback channel gets a copy, regardless of attempts.
 pub const COPY_AFTER: Duration = Duration::from_secs(120);
-/// How long a settled row is remembered when its incident does not end.
+/// How long a settled entry is retained if its incident is never resolved.
 pub const COPY_MEMORY: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 #[derive(Debug)]
 struct Entry {
     row: Row,
     in_flight: bool,
-    /// When it was last tried by this process.
+    /// The time of the last attempt by this process.
     tried_at: Option<Time>,
 }
 
-/// The rows that are not settled, and what is known of their channels.
+/// The unsettled outbox entries and the delivery state of their channels.
 #[derive(Debug, Default)]
 pub struct Delivery {
     entries: BTreeMap<u64, Entry>,
@@ -96,22 +93,22 @@ pub struct Delivery {
     takes_digests: BTreeSet<ChannelId>,
     /// Only for channels whose service has a [`RateLimit`].
     throttles: BTreeMap<ChannelId, Throttle>,
-    /// The other rows of each digest in flight, by its first.
+    /// Maps the first entry of each digest in flight to its other entries.
     digests: BTreeMap<u64, Vec<u64>>,
-    /// When the fallback's copy of a row is due.
+    /// When each entry's fallback copy is due.
     copy_due: BTreeSet<(Time, u64)>,
-    /// Settled rows that stay in the store while their subject goes on: delivered copies, since
-    /// who got one hears of what follows, and ends.
+    /// Settled entries that stay in the store while their subject is active: resolutions, and
+    /// delivered fallback copies, whose channels must also receive later notifications.
     lingering: BTreeMap<RowSubject, Vec<Row>>,
-    /// Steps whose time has not come, or on which their owner decides.
+    /// Deferred entries that are not yet due or await their owner's decision.
     waiting: Waiting,
-    /// Subjects whose last message is on its way.
+    /// Subjects whose final notification is pending.
     ending: BTreeSet<RowSubject>,
     settled: Settled,
 }
 
 impl Delivery {
-    /// Starts empty; bring the stored rows by [`Input::Added`].
+    /// Creates an empty outbox. Load the stored entries with [`Input::Added`].
     #[must_use]
     pub fn new(limits: Limits) -> Self {
         Self {
@@ -120,21 +117,21 @@ impl Delivery {
         }
     }
 
-    /// Takes what happened; returns what must follow. `ids` gives new rows their numbers.
+    /// Applies an input and returns its effects. `ids` allocates IDs for new entries.
     pub fn on(&mut self, input: Input, now: Time, ids: &mut dyn FnMut() -> u64) -> Effects {
-        let mut step = Step {
+        let mut cx = Step {
             now,
             ids,
             changes: BTreeMap::new(),
             reports: Vec::new(),
         };
         match input {
-            Input::Added(rows) => self.added(rows, &mut step),
+            Input::Added(rows) => self.added(rows, &mut cx),
             Input::Finished {
                 row,
-                answer,
+                answer: outcome,
                 random,
-            } => self.finished(row, answer, random, &mut step),
+            } => self.finished(row, outcome, random, &mut cx),
             Input::ChannelSaved(channel) => {
                 for to in self.queues.destinations(channel) {
                     let queue = self.queues.queue(&to);
@@ -143,7 +140,7 @@ impl Delivery {
                     self.hurry(&to, now);
                 }
             }
-            Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut step),
+            Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut cx),
             Input::SilenceEnded => self.waiting.hurry_held(now, |_| true),
             Input::HoldsChanged(incidents) => {
                 let subjects: BTreeSet<_> =
@@ -153,21 +150,21 @@ impl Delivery {
             }
             Input::Tick => {}
         }
-        self.copies_due(&mut step);
-        self.report_failing(&mut step);
-        self.forget_old(&mut step);
-        let (attempts, digests) = self.start_attempts(&mut step);
+        self.copies_due(&mut cx);
+        self.report_failing(&mut cx);
+        self.forget_old(&mut cx);
+        let (attempts, digests) = self.start_attempts(&mut cx);
         self.queues.forget_idle_receivers();
         Effects {
             attempts,
             digests,
             steps: self.waiting.take_due(now),
-            changes: step.changes.into_values().collect(),
-            reports: step.reports,
+            changes: cx.changes.into_values().collect(),
+            reports: cx.reports,
         }
     }
 
-    /// When [`Input::Tick`] is wanted, if nothing happens before.
+    /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         let copy = self.copy_due.first().map(|(at, _)| *at);
@@ -181,12 +178,12 @@ impl Delivery {
         wakes.into_iter().flatten().min()
     }
 
-    /// How many rows wait for each channel.
+    /// The number of pending entries per channel.
     pub fn pending(&self) -> impl Iterator<Item = (ChannelId, usize)> {
         self.queues.pending()
     }
 
-    /// The rows that are not settled and go to a channel, each with whether it is being tried.
+    /// A channel's unsettled entries, each with whether an attempt is in flight.
     pub fn waiting_for(&self, channel: ChannelId) -> impl Iterator<Item = (&Row, bool)> {
         let entries = self.entries.values();
         let of_channel = entries.filter(move |e| e.row.channel == channel);
@@ -198,7 +195,7 @@ impl Delivery {
         of_channel.map(|e| (&e.row, e.in_flight)).chain(steps)
     }
 
-    fn clock_set(&mut self, by_millis: i64, step: &mut Step<'_>) {
+    fn clock_set(&mut self, by_millis: i64, cx: &mut Step<'_>) {
         for entry in self.entries.values_mut() {
             let row = &mut entry.row;
             row.created_at = row.created_at.moved(by_millis);
@@ -215,18 +212,19 @@ impl Delivery {
         }
         self.waiting.clock_set(by_millis);
         // Silences end by the wall clock.
-        self.waiting.hurry_held(step.now, |_| true);
-        // Attempts are repeated soon enough; a step may wait for days, and over a restart.
+        self.waiting.hurry_held(cx.now, |_| true);
+        // Only deferred entries are saved: unlike retries, they can wait for days and across a
+        // restart.
         for row in self.waiting.unasked() {
-            step.save(row.clone());
+            cx.save(row.clone());
         }
     }
 
-    fn added(&mut self, mut rows: Vec<Row>, step: &mut Step<'_>) {
+    fn added(&mut self, mut rows: Vec<Row>, cx: &mut Step<'_>) {
         rows.sort_by_key(|row| row.id);
         for row in rows {
             if self.waiting.contains(row.id) {
-                self.step_answered(row, step);
+                self.step_answered(row, cx);
                 continue;
             }
             if self.entries.contains_key(&row.id) || self.settled.contains(row.id) {
@@ -236,14 +234,14 @@ impl Delivery {
                 self.ending.insert(row.subject.clone());
             }
             if row.is_waiting() {
-                self.wait_for_step(row, step);
+                self.wait_for_step(row, cx);
             } else if row.state == RowState::Pending {
-                self.admit(row, step);
+                self.admit(row, cx);
             } else if matches!(
                 row.purpose,
                 Purpose::Step | Purpose::Held | Purpose::Reminder(_)
             ) {
-                self.withdrawn(row, step);
+                self.withdrawn(row, cx);
             } else {
                 self.settled.insert(row.id);
                 self.linger(row);
@@ -251,12 +249,13 @@ impl Delivery {
         }
     }
 
-    /// Takes a pending row in.
-    fn admit(&mut self, mut row: Row, step: &mut Step<'_>) {
-        // It was made in the future: the clock was set back while nobody watched, by an unknown span.
-        if row.created_at > step.now {
-            (row.created_at, row.next_at) = (step.now, step.now);
-            row.first_failed_at = row.first_failed_at.map(|_| step.now);
+    /// Enqueues a pending entry.
+    fn admit(&mut self, mut row: Row, cx: &mut Step<'_>) {
+        // A creation time in the future means that the clock was set back undetected, by an unknown
+        // amount.
+        if row.created_at > cx.now {
+            (row.created_at, row.next_at) = (cx.now, cx.now);
+            row.first_failed_at = row.first_failed_at.map(|_| cx.now);
         }
         let id = row.id;
         if row.attempts > 0 && row.first_failed_at.is_some() {
@@ -278,43 +277,44 @@ impl Delivery {
         self.entries.insert(id, entry);
         self.queues.join(&row, next_at(&self.entries));
         if follows_copy {
-            self.copy(id, step);
+            self.copy(id, cx);
         }
     }
 
-    fn finished(&mut self, id: u64, answer: Answer, random: u64, step: &mut Step<'_>) {
+    fn finished(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Step<'_>) {
         let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
             return;
         };
         let first = first.row.clone();
         self.queues.landed(&first, next_at(&self.entries));
         let others = self.digests.remove(&id).unwrap_or_default();
-        self.count_rejection(&first, &others, &answer, step.now);
+        self.count_rejection(&first, &others, &outcome, cx.now);
         for id in [id].into_iter().chain(others) {
-            self.answered(id, answer.clone(), random, step);
+            self.answered(id, outcome.clone(), random, cx);
         }
-        self.expire_backed_off(&Destination::of(&first), step);
-        step.reports.dedup();
+        self.expire_backed_off(&Destination::of(&first), cx);
+        cx.reports.dedup();
     }
 
-    fn answered(&mut self, id: u64, answer: Answer, random: u64, step: &mut Step<'_>) {
+    fn answered(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Step<'_>) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
         entry.in_flight = false;
-        entry.tried_at = Some(step.now);
+        entry.tried_at = Some(cx.now);
         let row = entry.row.clone();
         self.queues
             .set_in_flight(&row, false, next_at(&self.entries));
-        match answer {
-            Answer::Delivered => self.delivered(row, step),
-            Answer::Failed(failure) => self.failed(row, failure, random, step),
+        match outcome {
+            Answer::Delivered => self.delivered(row, cx),
+            Answer::Failed(failure) => self.failed(row, failure, random, cx),
             Answer::ByReceiver { reached, refusals } => {
-                self.answered_by_receivers(row, reached, refusals, random, step);
+                self.answered_by_receivers(row, reached, refusals, random, cx);
             }
             Answer::Skipped(reason) => {
-                self.settle(id, RowState::Suppressed(reason), step);
-                // It may have failed under an earlier template: with nothing left, nothing fails.
+                self.settle(id, RowState::Suppressed(reason), cx);
+                // The entry may have failed with an earlier template. An empty queue is not
+                // failing.
                 let to = Destination::of(&row);
                 if row.attempts > 0 && self.queues.waiting(&to).is_empty() {
                     self.queues.queue(&to).failing_since = None;
@@ -322,31 +322,31 @@ impl Delivery {
             }
             Answer::Withheld(reason) => {
                 self.queues.queue(&Destination::of(&row)).failing_since = None;
-                self.copy(id, step);
-                self.settle(id, RowState::Suppressed(reason), step);
+                self.copy(id, cx);
+                self.settle(id, RowState::Suppressed(reason), cx);
             }
         }
     }
 
-    fn delivered(&mut self, mut row: Row, step: &mut Step<'_>) {
+    fn delivered(&mut self, mut row: Row, cx: &mut Step<'_>) {
         row.attempts += 1;
         let (id, channel) = (row.id, row.channel);
         let to = Destination::of(&row);
         self.update(row.clone());
-        self.settle(id, RowState::Sent(step.now), step);
-        self.supersede_copy(&row, step);
-        // This message may have left before the channel asked to be left alone: that still holds.
+        self.settle(id, RowState::Sent(cx.now), cx);
+        self.supersede_copy(&row, cx);
+        // Keep `held_until`: this attempt may have started before the service requested a pause.
         let queue = self.queues.queue(&to);
         if to.receiver.is_none() && queue.reported_failing != Some(false) {
             queue.reported_failing = Some(false);
-            step.reports.push(Report::Working { channel });
+            cx.reports.push(Report::Working { channel });
         }
         if queue.failing_since.take().is_some() {
-            self.hurry(&to, step.now);
+            self.hurry(&to, cx.now);
         }
     }
 
-    /// The channel works again, or may: those that wait for their next attempt need wait no longer.
+    /// Cuts the backoff of pending retries short, because the channel may have recovered.
     fn hurry(&mut self, to: &Destination, now: Time) {
         for id in self.queues.waiting(to) {
             let Some(entry) = self.entries.get_mut(&id) else {
@@ -361,15 +361,15 @@ impl Delivery {
         }
     }
 
-    fn failed(&mut self, mut row: Row, failure: Failure, random: u64, step: &mut Step<'_>) {
-        let now = step.now;
+    fn failed(&mut self, mut row: Row, failure: Failure, random: u64, cx: &mut Step<'_>) {
+        let now = cx.now;
         row.attempts += 1;
         row.last_error.clone_from(&failure.text);
         let first_failed = *row.first_failed_at.get_or_insert(now);
         if matches!(row.subject, RowSubject::Test(_)) {
             let id = row.id;
             self.update(row);
-            self.settle(id, RowState::Dead(failure.text), step);
+            self.settle(id, RowState::Dead(failure.text), cx);
             return;
         }
         let queue = self.queues.queue(&Destination::of(&row));
@@ -383,13 +383,13 @@ impl Delivery {
             FailureKind::Transient | FailureKind::Rejected => row.created_at + EXPIRY,
         };
         if failure.kind == FailureKind::Gone {
-            step.reports.push(Report::Disable {
+            cx.reports.push(Report::Disable {
                 channel: row.channel,
                 reason: failure.text.clone(),
             });
         }
         if now >= last_try {
-            self.give_up(row, failure, step);
+            self.give_up(row, failure, cx);
             return;
         }
         let wait = now + backoff(row.attempts, random);
@@ -400,13 +400,13 @@ impl Delivery {
         let (id, owes_copy) = (row.id, rejected || row.attempts >= COPY_AFTER_FAILURES);
         self.update(row.clone());
         self.queues.rearm(&row, next_at(&self.entries));
-        step.save(row);
+        cx.save(row);
         if owes_copy {
-            self.copy(id, step);
+            self.copy(id, cx);
         }
     }
 
-    fn give_up(&mut self, row: Row, failure: Failure, step: &mut Step<'_>) {
+    fn give_up(&mut self, row: Row, failure: Failure, cx: &mut Step<'_>) {
         let (id, to) = (row.id, Destination::of(&row));
         let reason = match failure.kind {
             FailureKind::Transient | FailureKind::Rejected => {
@@ -415,59 +415,59 @@ impl Delivery {
             FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,
         };
         self.update(row);
-        self.copy(id, step);
-        self.settle(id, RowState::Dead(reason), step);
+        self.copy(id, cx);
+        self.settle(id, RowState::Dead(reason), cx);
         if to.receiver.is_none() {
-            self.report(to.channel, step);
+            self.report(to.channel, cx);
         }
     }
 
-    fn copies_due(&mut self, step: &mut Step<'_>) {
+    fn copies_due(&mut self, cx: &mut Step<'_>) {
         while let Some((at, id)) = self.copy_due.first().copied()
-            && at <= step.now
+            && at <= cx.now
         {
             self.copy_due.remove(&(at, id));
-            self.copy(id, step);
+            self.copy(id, cx);
         }
     }
 
-    fn report_failing(&mut self, step: &mut Step<'_>) {
+    fn report_failing(&mut self, cx: &mut Step<'_>) {
         let due = |queue: &queue::ChannelQueue| {
             let long = queue
                 .failing_since
-                .is_some_and(|s| s + FAILING_AFTER <= step.now);
+                .is_some_and(|s| s + FAILING_AFTER <= cx.now);
             long && queue.reported_failing != Some(true)
         };
         let channels = self.queues.channels().filter(|(_, queue)| due(queue));
         let channels: Vec<ChannelId> = channels.map(|(channel, _)| channel).collect();
         for channel in channels {
-            self.report(channel, step);
+            self.report(channel, cx);
         }
     }
 
-    fn report(&mut self, channel: ChannelId, step: &mut Step<'_>) {
+    fn report(&mut self, channel: ChannelId, cx: &mut Step<'_>) {
         let queue = self.queues.queue(&Destination::whole(channel));
         if queue.reported_failing == Some(true) {
             return;
         }
         queue.reported_failing = Some(true);
-        step.reports.push(Report::Failing {
+        cx.reports.push(Report::Failing {
             channel,
-            since: queue.failing_since.unwrap_or(step.now),
+            since: queue.failing_since.unwrap_or(cx.now),
             error: queue.last_error.clone(),
         });
     }
 
-    fn start_attempts(&mut self, step: &mut Step<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
+    fn start_attempts(&mut self, cx: &mut Step<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
         let (mut attempts, mut digests) = (Vec::new(), Vec::new());
-        while let Some(id) = self.queues.start_next(step.now, |id| {
+        while let Some(id) = self.queues.start_next(cx.now, |id| {
             self.entries.get(&id).map(|e| e.row.subject.clone())
         }) {
-            self.split(id, step);
+            self.split(id, cx);
             if let Some(entry) = self.entries.get_mut(&id) {
                 entry.in_flight = true;
                 let first = entry.row.clone();
-                let rows = self.gather(first, step);
+                let rows = self.gather(first, cx);
                 if rows.len() == 1 {
                     attempts.extend(rows);
                 } else {
@@ -486,8 +486,8 @@ impl Delivery {
         }
     }
 
-    /// The row has come to its end.
-    fn settle(&mut self, id: u64, state: RowState, step: &mut Step<'_>) {
+    /// Gives an entry its final state and removes it from its queue.
+    fn settle(&mut self, id: u64, state: RowState, cx: &mut Step<'_>) {
         let Some(Entry { mut row, .. }) = self.entries.remove(&id) else {
             return;
         };
@@ -498,29 +498,28 @@ impl Delivery {
         let subject = row.subject.clone();
         let delivered = matches!(row.state, RowState::Sent(_));
         let is_copy = matches!(row.purpose, Purpose::Fallback(_));
-        let goes_on = self.queues.any_of(&subject);
-        // What the others got says all that must be remembered.
-        let is_apart = row.recipients.only.is_some();
-        if !is_apart && ((is_copy && delivered) || (is_end(&row) && goes_on)) {
-            step.save(row.clone());
+        let has_pending = self.queues.any_of(&subject);
+        // Per-recipient entries need not be retained, because the original entry covers them.
+        let is_per_recipient = row.recipients.only.is_some();
+        if !is_per_recipient && ((is_copy && delivered) || (is_end(&row) && has_pending)) {
+            cx.save(row.clone());
             self.linger(row);
         } else {
-            step.settle(row);
+            cx.settle(row);
         }
-        if !goes_on && self.ending.remove(&subject) {
-            self.forget(&subject, step);
+        if !has_pending && self.ending.remove(&subject) {
+            self.forget(&subject, cx);
         }
     }
 }
 
-/// A row of its own for the message of another one: nobody has tried it yet, it goes to all
-/// receivers of its channel, and no fallback gets a copy.
-fn untried(row: &Row, key: String, step: &mut Step<'_>) -> Row {
+/// Copies a notification into a new entry with no attempts, no recipient filter and no fallback.
+fn untried(row: &Row, key: String, cx: &mut Step<'_>) -> Row {
     Row {
-        id: (step.ids)(),
+        id: (cx.ids)(),
         key,
         attempts: 0,
-        next_at: step.now,
+        next_at: cx.now,
         state: RowState::Pending,
         fallback: None,
         fell_back: false,
@@ -531,12 +530,12 @@ fn untried(row: &Row, key: String, step: &mut Step<'_>) -> Row {
     }
 }
 
-/// Whether a row is the last that its channel hears of its subject.
+/// Whether an entry is the last notification about its subject.
 fn is_end(row: &Row) -> bool {
     row.event.ends_with(".resolved") || warning::is_last(&row.event)
 }
 
-/// When a row wants its next attempt.
+/// Returns a function that looks up the time of an entry's next attempt.
 fn next_at(entries: &BTreeMap<u64, Entry>) -> impl Fn(u64) -> Time + '_ {
     |id| entries.get(&id).map_or(Time::FAR_FUTURE, |e| e.row.next_at)
 }

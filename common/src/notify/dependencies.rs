@@ -35,15 +35,13 @@ pub const INTERRUPTIONS_MAX: u32 = 2;
 const COALESCE: Duration = Duration::from_secs(1);
 /// How long an ancestor's outage may take to affect its dependents.
 const RELATED_WITHIN: Duration = Duration::from_mins(1);
-/// Starts the `last_error` of a held row.
+/// The prefix of a held outbox entry's `last_error`.
 pub(super) const HELD_BY: &str = "held by dependency ";
 
 /// The current state of one ancestor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Ancestor {
-    /// Its ID.
     pub id: MonitorId,
-    /// Its name.
     pub name: String,
     /// Its current or latest outage. `None` while it is unknown or paused.
     pub outage: Option<Outage>,
@@ -74,7 +72,6 @@ pub enum Kind {
 /// The ancestor that holds a notification.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Holder<'a> {
-    /// Its name.
     pub name: &'a str,
     /// Whether it is being checked, as opposed to being down or having just recovered.
     pub is_confirming: bool,
@@ -185,8 +182,8 @@ pub fn update(
     };
     let mut former = std::mem::take(&mut record.holds);
     for ancestor in ancestors {
-        let place = former.iter().position(|hold| hold.ancestor == ancestor.id);
-        let known = place.map(|place| former.remove(place));
+        let index = former.iter().position(|hold| hold.ancestor == ancestor.id);
+        let known = index.map(|index| former.remove(index));
         if let Some(mut hold) = known.or_else(|| dependent.new_hold(ancestor)) {
             hold.name.clone_from(&ancestor.name);
             record
@@ -359,7 +356,8 @@ fn covers(hold: &Hold, channel: ChannelId, kind: Kind) -> bool {
         || (kind == Kind::FollowUp && hold.escalation.contains(&channel))
 }
 
-/// Whether replacing the incident's record with `record` ends or changes the hold on a waiting row.
+/// Whether replacing the incident's record with `record` ends or changes the hold on a waiting
+/// entry.
 #[must_use]
 pub fn affects_held_rows(incident: &Incident, record: &Dependencies) -> bool {
     waiting(incident).any(|(channel, kind)| {
@@ -387,8 +385,8 @@ fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
     })
 }
 
-/// Records that a row was skipped or given up. Returns the incident's new record if the row was its
-/// channel's notification of the current scope.
+/// Records that an outbox entry was skipped or given up. Returns the incident's new record if the
+/// entry was its channel's notification of the current scope.
 #[must_use]
 pub fn undelivered(incident: &Incident, row: &Row) -> Option<Dependencies> {
     let is_opening = match row.purpose {

@@ -1,14 +1,15 @@
-//! Receivers of mail as people paste them. Mails are made and sent by the coordinator.
+//! Parses the recipient lists of email channels. The coordinator builds and sends the emails.
 
 use super::channel::{Channel, ChannelKind};
 use crate::account::Email;
 use crate::text::is_pasted;
 
-/// Mail addresses out of texts that hold one or several, between `,` or `;`, each perhaps with a name
-/// (`Ana <ana@example.com>`) or as a link (`mailto:`). What is no address stays as it is, to be refused.
+/// Extracts addresses from lists separated by `,` or `;`. Accepts display names (`Ana
+/// <ana@example.com>`) and `mailto:` links. Invalid addresses are passed through, to be rejected
+/// later.
 #[must_use]
 pub fn addresses(texts: &[String]) -> Vec<String> {
-    // A list may have been cut inside of a name: `"Doe, Ana" <ana@example.com>`.
+    // The caller may have split the list inside a name: `"Doe, Ana" <ana@example.com>`.
     let whole = texts.join(",");
     let has_pairs = whole.matches('"').count().is_multiple_of(2);
     let mut is_quoted = false;
@@ -59,7 +60,7 @@ fn address(text: &str) -> &str {
         }
         Some(_) | None => text,
     };
-    // `"a b"@example.com` is an address whose quotes belong to it.
+    // In `"a b"@example.com`, the quotes are part of the address.
     let bare = text.trim_matches(is_pasted);
     if bare.contains('"') { text } else { bare }
 }

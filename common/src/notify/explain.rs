@@ -1,7 +1,8 @@
-//! Who would hear of a monitor's incidents, and why; which routes pass them by, and why.
+//! Explains which channels would be notified of a monitor's incidents, and why other routes do not
+//! match.
 //!
-//! Made from the same comparison that sends ([`crate::notify::matching`]), so it cannot say
-//! anything else than what happens.
+//! It uses the same matching as real notifications ([`crate::notify::matching`]), so the two cannot
+//! disagree.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,18 +16,16 @@ use crate::notify::matching::{About, Case, Mismatch, Picker, asks_for, joined, m
 use crate::notify::routing::Routing;
 use crate::notify::{steps, warnings};
 
-/// What becomes of a monitor's incidents of one scope.
+/// The routing of a monitor's incidents of one scope, or of one type of warning.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Explanation {
-    /// The scope.
     pub scope: Scope,
-    /// The severity that its incidents have.
     pub severity: Severity,
-    /// Of warnings their word in a route's `event` list; `None`: incidents.
+    /// The route event name of the warning. `None` for incidents.
     pub warning: Option<&'static str>,
-    /// Who hears of them: at once first, then by steps, the earliest first.
+    /// The notified channels: immediate ones first, then escalations by delay.
     pub heard: Vec<Heard>,
-    /// The routes that do not take them, by name.
+    /// The routes that do not match, sorted by name.
     pub passed: Vec<Passed>,
 }
 
@@ -39,59 +38,56 @@ impl Explanation {
         channels: &BTreeSet<ChannelId>,
         escalation: &BTreeSet<ChannelId>,
     ) -> Vec<ChannelId> {
-        let held = self.heard.iter().filter(|heard| {
-            channels.contains(&heard.channel)
-                || (heard.after.is_some() && escalation.contains(&heard.channel))
+        let held = self.heard.iter().filter(|notified| {
+            channels.contains(&notified.channel)
+                || (notified.after.is_some() && escalation.contains(&notified.channel))
         });
-        held.map(|heard| heard.channel).collect()
+        held.map(|notified| notified.channel).collect()
     }
 }
 
-/// A channel that hears of incidents.
+/// A channel that would be notified.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Heard {
-    /// The channel.
     pub channel: ChannelId,
-    /// How long after the beginning, unless somebody takes the incident; `None`: at once.
+    /// The escalation delay. `None` if the channel is notified immediately.
     pub after: Option<Duration>,
-    /// Who picks it.
+    /// The rules that select the channel.
     pub by: Vec<By>,
-    /// The events that it hears of; empty: all.
+    /// The events that the channel receives. Empty means all.
     pub events: Vec<String>,
 }
 
-/// Who picks a channel.
+/// The rule that selects a channel.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum By {
-    /// A route.
     Route(RouteId),
-    /// A step of a route, from 1.
+    /// An escalation step of a route, numbered from 1.
     Step(RouteId, usize),
     /// The monitor's own `notify`.
     Notify,
-    /// That there is no route, and no `notify`.
+    /// Default routing, which applies without routes and `notify`.
     Default,
 }
 
-/// A route that passes incidents by.
+/// A route that does not match.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Passed {
-    /// The route.
     pub route: RouteId,
-    /// Why, one line for each matcher that does not fit.
+    /// One entry for each failed matcher.
     pub because: Vec<Because>,
 }
 
-/// Why a route passes.
+/// The reason why a route does not match.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Because {
-    /// The matcher, as the flag is called.
+    /// The name of the matcher's flag.
     pub matcher: &'static str,
-    /// What it wants and what is.
+    /// The expected and actual values.
     pub text: String,
 }
 
-/// Explains a monitor's global incidents, then its regional ones where it has any.
+/// Explains a monitor's global incidents, then its regional ones if it can have any.
 #[must_use]
 pub fn explain(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
     let mut scopes = vec![(Scope::Global, monitor.spec.severity)];
@@ -132,14 +128,14 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
             ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let mut explanation = of_case(&case, &spec.notify, routing);
-        for heard in at_once(warnings::outage_routes(&case, spec, routing), routing) {
+        for notified in at_once(warnings::outage_routes(&case, spec, routing), routing) {
             explanation
                 .passed
-                .retain(|it| !heard.by.contains(&By::Route(it.route)));
-            if !spec.notify.contains(&heard.channel) {
+                .retain(|it| !notified.by.contains(&By::Route(it.route)));
+            if !spec.notify.contains(&notified.channel) {
                 explanation.heard.push(Heard {
                     events: Vec::new(),
-                    ..heard
+                    ..notified
                 });
             }
         }
@@ -167,13 +163,13 @@ pub fn explain_incident(
 }
 
 fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
-    let mut heard = at_once(picks(case, notify, routing), routing);
+    let mut notified = at_once(picks(case, notify, routing), routing);
     if case.warning.is_none() {
-        heard.extend(later(case, &heard, routing));
+        notified.extend(later(case, &notified, routing));
     }
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
-    let passed = routes.into_iter().filter_map(|route| {
+    let unmatched = routes.into_iter().filter_map(|route| {
         let because: Vec<Because> = mismatches(route, case)
             .into_iter()
             .map(|mismatch| because(route, case, mismatch))
@@ -187,13 +183,13 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
         scope: case.scope,
         severity: case.severity,
         warning: case.warning,
-        passed: passed.collect(),
-        heard,
+        passed: unmatched.collect(),
+        heard: notified,
     }
 }
 
 fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard> {
-    let mut heard: Vec<Heard> = Vec::new();
+    let mut notified: Vec<Heard> = Vec::new();
     for (channel, picker) in picks {
         if !routing.channels.contains_key(&channel) {
             continue;
@@ -203,12 +199,12 @@ fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard>
             Picker::Notify => By::Notify,
             Picker::Default => By::Default,
         };
-        match heard.iter_mut().find(|h| h.channel == channel) {
+        match notified.iter_mut().find(|h| h.channel == channel) {
             Some(known) => {
                 known.by.push(by);
                 known.events = joined(&known.events, picker.events());
             }
-            None => heard.push(Heard {
+            None => notified.push(Heard {
                 channel,
                 after: None,
                 by: vec![by],
@@ -216,15 +212,15 @@ fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard>
             }),
         }
     }
-    heard
+    notified
 }
 
-fn later(case: &Case<'_>, at_once: &[Heard], routing: &Routing) -> Vec<Heard> {
-    let is_told = |channel| {
-        let mut heard = at_once.iter().filter(|h| h.channel == channel);
-        heard.any(|h| tells_beginning(&h.events))
+fn later(case: &Case<'_>, immediate: &[Heard], routing: &Routing) -> Vec<Heard> {
+    let is_notified = |channel| {
+        let mut notified = immediate.iter().filter(|h| h.channel == channel);
+        notified.any(|h| tells_beginning(&h.events))
     };
-    let wanted = steps::wanted(case, routing, is_told);
+    let wanted = steps::wanted(case, routing, is_notified);
     let mut later: Vec<Heard> = wanted
         .into_iter()
         .map(|(channel, wanted)| Heard {
@@ -234,12 +230,12 @@ fn later(case: &Case<'_>, at_once: &[Heard], routing: &Routing) -> Vec<Heard> {
             events: wanted.events,
         })
         .collect();
-    later.sort_by_key(|heard| heard.after);
+    later.sort_by_key(|notified| notified.after);
     later
 }
 
-/// Whether a channel that asks for this is told of an incident before it ends; if so no step
-/// tells it.
+/// Whether this event filter notifies a channel before the resolution. Escalation skips such
+/// channels.
 fn tells_beginning(events: &[String]) -> bool {
     asks_for(events, event::OPENED) || asks_for(events, event::UPDATED)
 }

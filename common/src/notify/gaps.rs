@@ -1,4 +1,4 @@
-//! Channels and warnings that the routes leave out. [`super::unheard`] does the same for outages.
+//! Finds channels and warnings that no route covers. [`super::unheard`] does the same for outages.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::notify::channel::event;
 use crate::notify::matching::{Case, picks};
 use crate::notify::routing::Routing;
 
-/// What receives notifications without routes, but not with the current ones.
+/// The channels and warnings that default routing would cover, but the current routes do not.
 #[derive(Debug, Default)]
 pub struct Gaps {
     /// The enabled channels that no route, `notify` list or fallback uses.

@@ -23,11 +23,11 @@ use crate::notify::row::{Purpose, Row};
 use crate::notify::silenced::later;
 use crate::time::Time;
 
-/// A held row is evaluated as soon as its reason changes. This interval is only a safeguard.
+/// A held entry is evaluated as soon as its reason changes. This interval is only a safeguard.
 const REEVALUATE_AFTER: Duration = Duration::from_mins(10);
 /// How long after its end a silence still requires a new check.
 const SILENCE_LOOKBACK: Duration = Duration::from_mins(10);
-/// The `last_error` of a row that is held for [`Reason::Passing`].
+/// The `last_error` of an entry that is held for [`Reason::Passing`].
 pub(super) const PASSING: &str = "held while the checks pass";
 
 /// Why a notification is held, in order of precedence.
@@ -84,7 +84,8 @@ pub(super) fn while_failing<'a>(
     )
 }
 
-/// Holds a due row unless the checks confirm its incident. Evaluate it again when the checks change.
+/// Holds a due outbox entry unless the checks confirm its incident. Evaluate it again when the
+/// checks change.
 #[must_use]
 pub fn await_checks(
     row: &Row,
@@ -125,7 +126,7 @@ pub fn last_silence_end(routing: &Routing, now: Time) -> Time {
 }
 
 impl Reason<'_> {
-    /// Makes a row wait for this reason.
+    /// Holds an outbox entry for this reason.
     pub(super) fn hold(self, mut row: Row, now: Time) -> Row {
         if row.purpose == Purpose::Notice {
             row.purpose = Purpose::Held;

@@ -1,20 +1,20 @@
-//! How a message is marked at a glance: one colour and one sign for each marker, in every channel.
+//! The status colors and symbols of notifications, which all channels share.
 
-/// How a message is marked at a glance.
+/// The status indicator of a notification.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Marker {
-    /// Something is down.
+    /// An outage.
     Red,
-    /// Something fails in part.
+    /// A partial failure or a warning.
     Yellow,
-    /// Something is over.
+    /// A recovery.
     Green,
-    /// Worth knowing, nothing changed for the worse or the better.
+    /// A neutral update.
     Grey,
 }
 
 impl Marker {
-    /// Its colour as `0xRRGGBB`: readable as a bar on light and dark.
+    /// The color as `0xRRGGBB`, visible on light and dark backgrounds.
     #[must_use]
     pub const fn rgb(self) -> u32 {
         match self {
@@ -25,13 +25,13 @@ impl Marker {
         }
     }
 
-    /// Its colour as `#rrggbb`.
+    /// The color as `#rrggbb`.
     #[must_use]
     pub fn hex(self) -> String {
         format!("#{:06x}", self.rgb())
     }
 
-    /// Its sign, for where there is only text.
+    /// The emoji for text-only channels.
     #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {

@@ -1,15 +1,15 @@
-//! Which channels the configuration picks for an incident, by which route, and what keeps a route
-//! from it: the one place that compares routes and silences with incidents.
+//! Matches incidents and warnings against routes and silences.
 //!
-//! Planning asks it what is sent ([`crate::notify::plan`], [`crate::notify::steps`]), and people
-//! ask it why ([`crate::notify::explain`]): both get the same answer.
+//! Planning ([`crate::notify::plan`], [`crate::notify::steps`]) and [`crate::notify::explain`] both
+//! use this module, so they always agree.
 //!
-//! # The rules
-//! - An absent matcher takes all, an absent scope only global incidents, an absent event list
-//!   everything but system incidents. Warnings count as global.
-//! - System incidents go by routes that name `system`; without such a route to every channel.
-//! - While a project has no route and the monitor no `notify`, every channel gets everything of
-//!   scope global. A monitor's own `notify` adds channels for scope global.
+//! # Rules
+//! - An empty matcher matches everything. However, an empty scope list matches only global
+//!   incidents, and an empty event list excludes system incidents. Warnings count as global.
+//! - System incidents use the routes that list `system`. If none matches, every channel is
+//!   notified.
+//! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
+//!   routes, every channel receives them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,27 +23,22 @@ use crate::notify::routing::Routing;
 use crate::silence::Silence;
 use crate::time::Time;
 
-/// What routes compare: an incident as it stands, or one that might be.
+/// The attributes that routes and silences match, for a real or hypothetical incident or warning.
 #[derive(Clone, Copy, Debug)]
 pub struct Case<'a> {
-    /// Its severity.
     pub severity: Severity,
-    /// Its scope.
     pub scope: Scope,
-    /// What it is about.
     pub about: About<'a>,
-    /// Of a warning its word in a route's `event` list; `None`: an incident.
+    /// The route event name of the warning. `None` for an incident.
     pub warning: Option<&'static str>,
 }
 
-/// What a case is about.
+/// The subject of a `Case`.
 #[derive(Clone, Copy, Debug)]
 pub enum About<'a> {
-    /// A monitor.
+    /// A monitor or heartbeat.
     Monitor {
-        /// Its name.
         name: &'a str,
-        /// Its labels.
         labels: &'a BTreeMap<String, String>,
     },
     /// Vigilmon itself.
@@ -68,7 +63,7 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// An incident as it stands.
+    /// The current attributes of an incident.
     #[must_use]
     pub const fn of(incident: &'a Incident) -> Self {
         let about = match &incident.subject {
@@ -87,34 +82,29 @@ impl<'a> Case<'a> {
     }
 }
 
-/// What keeps a route from a case.
+/// A route matcher that failed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mismatch<'a> {
-    /// It asks for other events.
     Event,
-    /// It asks for other scopes.
     Scope,
-    /// It asks for other severities.
     Severity,
-    /// It asks for other monitors.
     Monitor,
-    /// It asks for a label with this key and value.
+    /// The key and value of a required label.
     Label(&'a str, &'a str),
 }
 
-/// Who picks a channel.
+/// The rule that selects a channel.
 #[derive(Clone, Copy, Debug)]
 pub enum Picker<'a> {
-    /// A route.
     Route(&'a Route),
     /// The monitor's own `notify`.
     Notify,
-    /// The rule that holds where nothing else picks.
+    /// Default routing, which selects every channel.
     Default,
 }
 
 impl<'a> Picker<'a> {
-    /// The events that it asks for, of a monitor's incidents; empty means all.
+    /// The event filter for monitor incidents. Empty means all.
     #[must_use]
     pub fn events(self) -> &'a [String] {
         match self {
@@ -124,20 +114,18 @@ impl<'a> Picker<'a> {
     }
 }
 
-/// A step of a route that takes a case, and one channel that it leads to.
+/// One channel of an escalation step of a matching route.
 #[derive(Clone, Copy, Debug)]
 pub struct StepPick<'a> {
-    /// The channel.
     pub channel: ChannelId,
-    /// How long after the beginning.
+    /// The delay after the incident opened or became global.
     pub after: Duration,
-    /// Which step of its route, from 1.
+    /// The step's position in its route, from 1.
     pub number: usize,
-    /// The route.
     pub route: &'a Route,
 }
 
-/// All that keeps a route from a case; empty when it takes it.
+/// The failed matchers of a route. Empty if the route matches.
 #[must_use]
 pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     let mut found = Vec::new();
@@ -168,7 +156,7 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     found
 }
 
-/// The same of the matchers that routes and silences share.
+/// Evaluates the matchers that routes and silences share.
 fn differences<'a>(
     severity: &[Severity],
     monitors: &[Name],
@@ -196,16 +184,16 @@ fn differences<'a>(
     found
 }
 
-/// A silence that holds.
+/// An active silence.
 #[derive(Clone, Copy, Debug)]
 pub struct Silenced<'a> {
-    /// Which.
     pub silence: &'a Silence,
-    /// The end of its window.
+    /// The end of the current window.
     pub until: Time,
 }
 
-/// The silences that hold for a case at a time, on whichever channels. System incidents have none.
+/// The matching silences that are active at `at`, for any channel. System incidents are never
+/// silenced.
 pub fn silences<'a>(
     case: &Case<'_>,
     routing: &'a Routing,
@@ -223,7 +211,8 @@ pub fn silences<'a>(
     })
 }
 
-/// Of those that hold on a channel, or with `None` on all channels, the one that ends last.
+/// The active silence for `channel` that ends last. With `None`, considers only silences that cover
+/// all channels.
 #[must_use]
 pub fn silenced<'a>(
     case: &Case<'_>,
@@ -231,16 +220,16 @@ pub fn silenced<'a>(
     routing: &'a Routing,
     at: Time,
 ) -> Option<Silenced<'a>> {
-    let covers = |one: &Silenced<'_>| {
-        let channels = &one.silence.channels;
+    let covers = |active: &Silenced<'_>| {
+        let channels = &active.silence.channels;
         channels.is_empty() || channel.is_some_and(|channel| channels.contains(&channel))
     };
     silences(case, routing, at)
         .filter(covers)
-        .max_by_key(|one| one.until)
+        .max_by_key(|active| active.until)
 }
 
-/// Whether a silence matches messages of a monitor: those of its severity, or the lesser ones.
+/// Whether a silence matches a monitor's notifications, at its severity or the next lower one.
 #[must_use]
 pub fn concerns(
     silence: &Silence,
@@ -258,23 +247,23 @@ fn silence_takes(silence: &Silence, case: &Case<'_>) -> bool {
         && differences(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()
 }
 
-/// How soon a channel is first reminded of a case, by the routes that lead there at once or by a step.
+/// The shortest reminder delay among the matching routes that notify or escalate to a channel.
 pub(super) fn reminds_after(
     case: &Case<'_>,
     channel: ChannelId,
     routing: &Routing,
 ) -> Option<Duration> {
-    let leads_there = |route: &&Route| {
+    let has_channel = |route: &&Route| {
         route.to.contains(&channel) || route.then.iter().any(|step| step.to.contains(&channel))
     };
     taking(case, routing)
-        .filter(leads_there)
+        .filter(has_channel)
         .filter_map(|route| route.remind)
         .min()
 }
 
-/// Every channel that hears of a case at once, with who picks it; a channel comes as often as it
-/// is picked. `notify` is the monitor's own list.
+/// The channels to notify immediately, once for each rule that selects them. `notify` is the
+/// monitor's own list.
 #[must_use]
 pub fn picks<'a>(
     case: &Case<'_>,
@@ -302,8 +291,7 @@ pub fn picks<'a>(
     picks
 }
 
-/// Every step of the routes that take a case. A route that does not ask for the beginning has
-/// none.
+/// The escalation steps of all matching routes, except routes that exclude the opening event.
 pub fn steps<'a>(
     case: &Case<'_>,
     routing: &'a Routing,
@@ -320,11 +308,11 @@ pub fn steps<'a>(
             .then
             .iter()
             .enumerate()
-            .flat_map(move |(place, step)| {
+            .flat_map(move |(index, step)| {
                 step.to.iter().map(move |channel| StepPick {
                     channel: *channel,
                     after: step.after,
-                    number: place + 1,
+                    number: index + 1,
                     route,
                 })
             })
@@ -336,13 +324,13 @@ fn taking<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a
     routes.filter(|route| mismatches(route, case).is_empty())
 }
 
-/// Whether a list asks for an event; an empty one asks for all.
+/// Whether an event filter includes `event`. An empty filter includes everything.
 #[must_use]
 pub fn asks_for(events: &[String], event: &str) -> bool {
     events.is_empty() || events.iter().any(|e| e == event)
 }
 
-/// Both lists together; an empty one asks for everything.
+/// The union of two event filters. An empty filter includes everything.
 #[must_use]
 pub fn joined(one: &[String], other: &[String]) -> Vec<String> {
     if one.is_empty() || other.is_empty() {
@@ -352,11 +340,11 @@ pub fn joined(one: &[String], other: &[String]) -> Vec<String> {
     both.into_iter().cloned().collect()
 }
 
-/// What a told channel asks for from now on. One that follows changes without a beginning, as its
-/// route wanted, gets no beginning in their middle.
-pub(super) fn extended(told: &NotifiedChannel, events: &[String]) -> Vec<String> {
-    let both = joined(&told.events, events);
-    let follows = asks_for(&told.events, event::UPDATED) && !asks_for(&told.events, event::OPENED);
+/// Extends the event filter of a notified channel. A channel that already receives updates without
+/// `opened` does not gain it, because the opening would arrive out of order.
+pub(super) fn extended(notified: &NotifiedChannel, events: &[String]) -> Vec<String> {
+    let both = joined(&notified.events, events);
+    let follows = asks_for(&notified.events, event::UPDATED) && !asks_for(&notified.events, event::OPENED);
     if !follows || !asks_for(&both, event::OPENED) {
         return both;
     }

@@ -1,10 +1,7 @@
-//! What people are told: the facts of an event in a fixed order, before any channel dresses them.
+//! Renders events as human-readable notifications. Each channel adds its own colors and layout.
 //!
-//! Rendered from the frozen body and the display names frozen beside it, so that a message that
-//! waited reads as it did when it was made, whatever was edited since. The order of the facts and
-//! the words of the first are the contract with their readers.
-//!
-//! What this module does not do: it knows neither mail nor chat; a channel adds colour and layout.
+//! Rendering uses only the stored payload and region names, so later edits do not change a queued
+//! notification. Recipients rely on the wording of the title and the order of the facts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,14 +35,13 @@ pub(super) const DESCRIPTION: &str = "Description";
 /// The name under which the runbook URL is shown.
 pub(super) const RUNBOOK: &str = "Runbook";
 
-/// A message to people.
+/// A human-readable notification, independent of the channel type.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Message {
-    /// How it is marked at a glance.
     pub marker: Marker,
-    /// The first fact, and a mail's subject: `DOWN: api.example.com/health`.
+    /// Also the email subject: `DOWN: api.example.com/health`.
     pub title: String,
-    /// The others, in order.
+    /// The details, in display order.
     pub facts: Vec<Fact>,
     /// The labels of the monitor or heartbeat, as `key=value`. They are not a fact, because they
     /// only get the space that the facts and links leave.
@@ -54,22 +50,20 @@ pub struct Message {
     pub description: Option<String>,
     /// The runbook URL of the monitor or heartbeat, as the user wrote it.
     pub runbook_url: Option<String>,
-    /// Where more is to be read.
+    /// The dashboard page with more information.
     pub link: Option<String>,
-    /// What the link leads to: `incident`, `monitor`.
+    /// The type of the linked page, such as `incident` or `monitor`.
     pub link_to: &'static str,
-    /// Acknowledges the incident. A secret, added at sending.
+    /// The acknowledgment link. It is secret, so it is added only at delivery.
     pub ack_link: Option<String>,
-    /// How bad its subject is; a test has none.
+    /// `None` for a test.
     pub severity: Option<Severity>,
 }
 
-/// One fact.
+/// A labeled detail of a notification.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Fact {
-    /// What it is.
     pub label: &'static str,
-    /// What it says.
     pub value: String,
 }
 
@@ -80,8 +74,8 @@ impl fmt::Display for Fact {
 }
 
 impl Message {
-    /// Renders a frozen body. `names` are the display names that the operator had set, `copy_of`
-    /// the channel that could not deliver it, when this is a fallback's copy.
+    /// Renders a stored payload. `names` are the custom region display names. For a fallback copy,
+    /// `copy_of` is the channel that failed.
     #[must_use]
     pub fn render(body: &Body, names: &BTreeMap<Region, String>, copy_of: Option<&str>) -> Self {
         Self::render_in(&Zone::default(), body, names, copy_of)
@@ -217,7 +211,7 @@ impl Message {
         }
     }
 
-    /// Adds a fact that has something to say.
+    /// Adds a fact unless its value is empty.
     fn say(&mut self, label: &'static str, value: impl Into<String>) {
         let value = value.into();
         if !value.is_empty() {
@@ -370,8 +364,8 @@ fn of_end(
     message
 }
 
-/// `api.example.com/health`: host, port if not the scheme's own, path; then the monitor's name
-/// when that differs. No user and no query.
+/// Formats the target as `api.example.com/health`, without user info, query or default port.
+/// Appends the monitor's name if it differs.
 fn shown_target(data: &Data) -> String {
     let Some(monitor) = &data.monitor else {
         return String::new();
@@ -426,7 +420,7 @@ fn listed(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, String
     )
 }
 
-/// The two largest units of a span: `4m 12s`, `2h 3m`, `12s`.
+/// Formats a duration with its two largest units: `4m 12s`, `2h 3m`, `12s`.
 fn span(span: Duration) -> String {
     const UNITS: [(u64, &str); 4] = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];
     let total = span.as_secs();

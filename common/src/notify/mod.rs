@@ -1,9 +1,10 @@
 //! Notifications: which channels are notified, when, and with what text. This module does no I/O.
 //!
-//! [`plan`] turns a transition into outbox rows for the channels that [`matching`] selects. [`steps`],
-//! [`reminders`] and [`warnings`] create the other rows, and `hold` decides whether a row must wait. A row
-//! stores the webhook [`body`], from which the [`message`] for each [`service`] is rendered. [`delivery`]
-//! schedules the attempts. [`explain`], [`unheard`] and `gaps` report what the configuration would do.
+//! [`plan`] turns a transition into outbox entries (`Row`) for the channels that [`matching`]
+//! selects. [`steps`], [`reminders`] and [`warnings`] create the other entries, and `hold` decides
+//! whether an entry must wait. An entry stores the webhook [`body`], from which the [`message`] for
+//! each [`service`] is rendered. [`delivery`] schedules the attempts. [`explain`], [`unheard`] and
+//! `gaps` report what the configuration would do.
 
 pub mod ack;
 pub mod body;

@@ -15,7 +15,8 @@ use crate::notify::row::Row;
 use crate::notify::silenced::later;
 use crate::time::Time;
 
-/// How long a row waits if all monitors are passing, but not yet long enough to resolve the incident.
+/// How long an entry waits if all monitors are passing, but not yet long enough to resolve the
+/// incident.
 const RECOVERY_DELAY: Duration = Duration::from_secs(5);
 
 /// The global incident that a monitor would have with a quorum.
@@ -58,7 +59,7 @@ pub fn routing(monitors: &[&MonitorSpec], routing: &Routing) -> Routing {
     routing
 }
 
-/// Postpones a due row unless one of the monitors that are still `failing` is not silenced.
+/// Postpones a due outbox entry unless a monitor is still `failing` and not silenced.
 #[must_use]
 pub fn postponed(row: &Row, failing: &[&MonitorSpec], routing: &Routing, now: Time) -> Option<Row> {
     let silences = failing

@@ -1,25 +1,24 @@
-//! Who is told of a transition, and with which event: decided in the commit of the transition.
+//! Creates the outbox entries for a transition: which channels are notified, and with which event.
 //!
-//! # The rules
-//! - A transition that changes the scope (opened, widened, narrowed) goes to every channel that a
-//!   route or the monitor's own `notify` picks now, and to every channel told before.
-//! - What is said between (acknowledged, commented, flapping) and the end go to the channels told
-//!   before, whatever the routes say by then: nobody hears of a beginning without an end.
-//! - A route's `event` list, as it stood when it matched, keeps binding: `opened` alone gets no
-//!   end, `resolved` alone only the end. Where several routes pick a channel, their lists add up.
-//! - The first message to a channel is `incident.opened`, whichever transition it is about; the
-//!   last is `incident.resolved`.
-//! - While a project has no route and the monitor no `notify`, every channel gets everything of
-//!   scope global. Regional incidents go only where a route names that scope.
-//! - System incidents go by routes that name `system`; without such a route to every channel, but
-//!   never to the channel whose own failure they tell.
-//! - A channel gets a transition once, however many routes pick it.
-//! - A transition that changes the scope also makes the rows of the steps ([`steps`]) and the
-//!   [`reminders`]: they wait. So does a row that is on [`hold`].
+//! # Rules
+//! - A transition that sets the scope (opened, widened, narrowed) goes to the channels that a route
+//!   or the monitor's `notify` selects now, and to all previously notified channels.
+//! - Other updates and the resolution go to the previously notified channels, even if the routes
+//!   have changed.
+//! - The event filter that a route had when it matched stays in effect: `opened` alone gets no
+//!   resolution, and `resolved` alone gets nothing else. The filters of several routes are merged.
+//! - A channel's first notification is `incident.opened`, whichever transition causes it. The last
+//!   is `incident.resolved`.
+//! - Without routes and `notify`, every channel receives all global incidents. Regional incidents
+//!   require a route with that scope.
+//! - System incidents use the routes that list `system`, or else every channel. A channel is never
+//!   notified of its own failure.
+//! - A channel receives each transition once, however many routes select it.
+//! - A transition that sets the scope also schedules escalation [`steps`] and [`reminders`]. These
+//!   wait in the outbox, like entries on [`hold`].
 //!
-//! # What this module does not do
-//! It sends nothing and knows no attempts: [`crate::notify::delivery`] does. That widening voids
-//! an acknowledgement is the incident's own rule: [`crate::decide`].
+//! [`crate::notify::delivery`] schedules the attempts. [`crate::decide`] clears the acknowledgment
+//! when an incident becomes global.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,10 +40,10 @@ mod outage;
 
 pub use outage::outage_recipients;
 
-/// The rows that an incident's last transition makes; `incident.told` is brought up to date.
-/// `notify` is the monitor's own list, `ids` gives each row its number, growing.
+/// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
+/// `notify` is the monitor's own list, and `ids` allocates increasing entry IDs.
 ///
-/// Rows and incident belong into one commit with the transition: then no crash loses a message.
+/// Commit the entries together with the incident, so that a crash cannot lose a notification.
 pub fn plan(
     incident: &mut Incident,
     notify: &[ChannelId],
@@ -58,19 +57,19 @@ pub fn plan(
     if kind == TransitionKind::Commented && !incident.is_open() {
         return Vec::new();
     }
-    let told_before = incident.told.clone();
+    let notified_before = incident.told.clone();
     widen_circle(incident, kind, notify, routing);
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
-    for told in &mut incident.told {
-        let known = routing.channels.contains_key(&told.channel);
-        let Some(event) = event_for(kind, told, is_system).filter(|_| known) else {
+    for notified in &mut incident.told {
+        let known = routing.channels.contains_key(&notified.channel);
+        let Some(event) = event_for(kind, notified, is_system).filter(|_| known) else {
             continue;
         };
-        told.opened |= event == "incident.opened" || event == "system.opened";
-        messages.push((told.channel, event));
+        notified.opened |= event == "incident.opened" || event == "system.opened";
+        messages.push((notified.channel, event));
     }
-    let told_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
+    let notified_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
     let row = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
         let mut row = new_row(
@@ -82,7 +81,7 @@ pub fn plan(
             now,
         );
         row.region_names = routing.names_in(&body);
-        row.fallback = routing.fallback(channel).filter(|f| !told_now.contains(f));
+        row.fallback = routing.fallback(channel).filter(|f| !notified_now.contains(f));
         Some(row)
     };
     let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
@@ -94,27 +93,27 @@ pub fn plan(
         apply_holds(row, incident, kind, routing, now);
         if row.is_waiting() && row.event == "incident.opened" {
             // The channel has not been notified after all.
-            incident.told.retain(|told| told.channel != row.channel);
-            let before = told_before.iter().find(|told| told.channel == row.channel);
+            incident.told.retain(|notified| notified.channel != row.channel);
+            let before = notified_before.iter().find(|notified| notified.channel == row.channel);
             incident.told.extend(before.cloned());
         }
     }
-    // A held row stands for the step and the reminder of its channel.
+    // A held entry replaces the escalation step and the reminder of its channel.
     let held: BTreeSet<ChannelId> = rows
         .iter()
         .filter(|row| row.is_waiting())
         .map(|row| row.channel)
         .collect();
     let mut later = steps::begin(incident, kind, routing, now, ids);
-    let told = incident
+    let notified = incident
         .told
         .iter()
-        .filter(|told| told.opened && kind.sets_scope());
+        .filter(|notified| notified.opened && kind.sets_scope());
     later.extend(
-        told.filter_map(|told| reminders::plan(1, told.channel, incident, routing, now, ids)),
+        notified.filter_map(|notified| reminders::plan(1, notified.channel, incident, routing, now, ids)),
     );
     rows.extend(later.into_iter().filter(|row| !held.contains(&row.channel)));
-    // A change of scope cancels the rows that were waiting, and so does the resolution.
+    // A scope change or the resolution cancels the waiting entries.
     if kind.sets_scope() || !incident.is_open() {
         incident.scheduled.rows.clear();
     }
@@ -122,7 +121,7 @@ pub fn plan(
     rows
 }
 
-/// Holds or suppresses a new row by the table of [`silenced`].
+/// Holds or suppresses a new entry according to the table in [`silenced`].
 fn apply_holds(
     row: &mut Row,
     incident: &Incident,
@@ -130,19 +129,20 @@ fn apply_holds(
     routing: &Routing,
     now: Time,
 ) {
-    let is_relief = matches!(
+    let is_ack_or_resolution = matches!(
         kind,
         TransitionKind::Acknowledged | TransitionKind::Resolved
     );
     let silence_at =
         |channel, at| matching::silenced(&Case::of(incident), Some(channel), routing, at);
-    // Whoever may have heard of the incident, by a copy or by its updates too, hears of the relief.
+    // A channel that may know of the incident, even from a copy or an update, receives the
+    // acknowledgment and the resolution despite a silence.
     let may_know = |channel| {
-        let was_told = incident
+        let was_notified = incident
             .told
             .iter()
-            .any(|told| told.channel == channel && told.opened);
-        is_relief && (was_told || silence_at(channel, incident.decided_at).is_none())
+            .any(|notified| notified.channel == channel && notified.opened);
+        is_ack_or_resolution && (was_notified || silence_at(channel, incident.decided_at).is_none())
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
@@ -160,12 +160,12 @@ fn apply_holds(
     }
 }
 
-/// Whether a row reports a new outage to its channel. Only such a row is sent after a hold.
+/// Whether an entry reports a new outage to its channel. Only such an entry is sent after a hold.
 fn is_opening(row: &Row, kind: TransitionKind) -> bool {
     row.event == "incident.opened" || kind == TransitionKind::Widened
 }
 
-/// The row of a `channel test`; `nonce` tells tests apart.
+/// The outbox entry for a `channel test`. `nonce` identifies the test.
 #[must_use]
 pub fn test_row(channel: ChannelId, nonce: &str, id: u64, now: Time) -> Row {
     let subject = RowSubject::Test(nonce.to_owned());
@@ -189,8 +189,7 @@ fn new_row(
     }
 }
 
-/// Adds the channels that the configuration picks now to those told, where the transition may
-/// bring new ones.
+/// Adds the currently selected channels to `incident.told`, if this transition can add any.
 fn widen_circle(
     incident: &mut Incident,
     kind: TransitionKind,
@@ -208,8 +207,8 @@ fn widen_circle(
         TransitionKind::Resolved => {
             let mut picked = picked(incident, notify, routing);
             picked.retain(|channel, events| {
-                let untold = incident.told.iter().all(|t| t.channel != *channel);
-                untold && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
+                let is_new = incident.told.iter().all(|t| t.channel != *channel);
+                is_new && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
             });
             picked
         }
@@ -219,7 +218,7 @@ fn widen_circle(
     };
     for (channel, events) in picked {
         match incident.told.iter_mut().find(|t| t.channel == channel) {
-            Some(told) => told.events = extended(told, &events),
+            Some(notified) => notified.events = extended(notified, &events),
             None => incident.told.push(NotifiedChannel {
                 channel,
                 events,
@@ -229,16 +228,16 @@ fn widen_circle(
     }
 }
 
-/// Which event a told channel gets for a transition, if any.
+/// The event that a notified channel receives for a transition, if any.
 fn event_for(
     kind: TransitionKind,
-    told: &NotifiedChannel,
+    notified: &NotifiedChannel,
     is_system: bool,
 ) -> Option<&'static str> {
     if is_system {
         return match kind {
             TransitionKind::Opened => Some("system.opened"),
-            TransitionKind::Resolved => told.opened.then_some("system.resolved"),
+            TransitionKind::Resolved => notified.opened.then_some("system.resolved"),
             TransitionKind::Widened
             | TransitionKind::Narrowed
             | TransitionKind::Acknowledged
@@ -246,9 +245,9 @@ fn event_for(
             | TransitionKind::Flapping => None,
         };
     }
-    let asks = |event| asks_for(&told.events, event);
-    // A channel that asked for beginnings and was told of none hears of nothing later either.
-    let may_follow = told.opened || !asks(event::OPENED);
+    let asks = |event| asks_for(&notified.events, event);
+    // A channel that subscribes to `opened` receives no later event before that one.
+    let may_follow = notified.opened || !asks(event::OPENED);
     match kind {
         TransitionKind::Opened => asks(event::OPENED).then_some("incident.opened"),
         TransitionKind::Widened | TransitionKind::Narrowed if !may_follow => {
@@ -267,8 +266,8 @@ fn event_for(
     }
 }
 
-/// The channels that the configuration picks for an incident as it stands, each with the events
-/// that it asks for; an empty list means all.
+/// The channels that the configuration currently selects for an incident, with their event filters.
+/// An empty filter means all.
 pub(super) fn picked(
     incident: &Incident,
     notify: &[ChannelId],

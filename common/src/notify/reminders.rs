@@ -1,8 +1,8 @@
-//! Reminders: a channel that was told of an incident hears of it again until somebody acknowledges it.
+//! Reminders, which repeat a notification until the incident is acknowledged.
 //!
-//! One reminder of an incident waits for each channel; when it is sent, the next one is made. Each waits
-//! twice as long as the one before, a day at most. A change of scope begins them anew. Fallbacks get no
-//! copies, and the only system incidents with reminders are outages without a quorum.
+//! Each notified channel has one waiting reminder, and sending it schedules the next. The interval
+//! doubles each time, up to a day, and a scope change resets it. Reminders are not copied to
+//! fallback channels. The only system incidents with reminders are outages without a quorum.
 
 use std::time::Duration;
 
@@ -20,9 +20,9 @@ use crate::notify::silenced::release;
 use crate::notify::steps::withdraw;
 use crate::time::Time;
 
-/// The type of their events.
+/// The event type of a reminder.
 pub const EVENT: &str = "incident.reminder";
-/// The longest time between two.
+/// The maximum interval between reminders.
 pub const APART_MAX: Duration = Duration::from_hours(24);
 
 /// The event type for a system incident, whose body has no monitor.
@@ -40,7 +40,7 @@ fn event(incident: &Incident) -> Option<&'static str> {
     }
 }
 
-/// The nth reminder of a channel that was told just now, if a route wants any.
+/// Schedules the nth reminder for a channel that was just notified, if a route enables reminders.
 pub(super) fn plan(
     n: u32,
     channel: ChannelId,
@@ -70,7 +70,7 @@ pub(super) fn plan(
     })
 }
 
-/// Decides on a reminder of an open incident whose time has come.
+/// Cancels, holds or releases a due reminder of an open incident.
 pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) -> Row {
     if incident.status == IncidentStatus::Acknowledged {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");

@@ -33,11 +33,11 @@ use crate::notify::{hold, plan, reminders, steps};
 use crate::time::Time;
 
 const OPENED: &str = "incident.opened";
-/// A waiting row is replaced only by one that is due at least this much earlier.
+/// A waiting entry is replaced only by one that is due at least this much earlier.
 const REPLACE_MARGIN: Duration = Duration::from_secs(1);
 
-/// Returns the rows that an open incident lacks under this configuration, and records them in the
-/// incident. Commit both together. `notify` is the monitor's own channel list.
+/// Returns the outbox entries that an open incident lacks under this configuration, and records
+/// them in the incident. Commit both together. `notify` is the monitor's own channel list.
 pub fn reroute(
     incident: &mut Incident,
     notify: &[ChannelId],
@@ -237,7 +237,7 @@ fn is_unreported(incident: &Incident) -> bool {
         && !incident
             .told
             .iter()
-            .any(|told| steps::is_told(incident, told.channel))
+            .any(|it| steps::is_told(incident, it.channel))
 }
 
 fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<Row> {
@@ -258,14 +258,14 @@ fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) ->
 }
 
 fn missing_reminders(incident: &Incident, routing: &Routing, now: Time) -> Vec<Row> {
-    let notified = incident.told.iter().filter(|told| told.opened);
-    let planned = notified.filter_map(|told| {
-        let waiting = incident.scheduled.find(told.channel, true);
+    let notified = incident.told.iter().filter(|it| it.opened);
+    let planned = notified.filter_map(|it| {
+        let waiting = incident.scheduled.find(it.channel, true);
         let n = match waiting.map(|row| row.kind) {
             Some(ScheduledKind::Reminder(n)) => n,
             Some(ScheduledKind::Held | ScheduledKind::Step) | None => 1,
         };
-        reminders::plan(n, told.channel, incident, routing, now, &mut || 0)
+        reminders::plan(n, it.channel, incident, routing, now, &mut || 0)
     });
     planned
         .filter(|row| is_needed(row, incident, routing, now))
@@ -291,7 +291,7 @@ fn is_held(incident: &Incident, channel: ChannelId) -> bool {
     known.is_some_and(|row| row.kind == ScheduledKind::Held)
 }
 
-/// A row without a number or a body.
+/// An outbox entry without an ID or a body.
 fn new_row(
     incident: &Incident,
     seq: u32,

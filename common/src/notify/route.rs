@@ -1,4 +1,4 @@
-//! Routes as users give them, and what is wrong with one.
+//! Validates routes and resolves their references to monitors and channels.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,52 +13,51 @@ use crate::name::{Name, composed_values};
 use crate::problem::{InvalidWord, Problems};
 use crate::time::Time;
 
-/// A route as a user gives it.
+/// An unvalidated route.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct RouteDraft {
-    /// Its name.
     pub name: String,
-    /// Severities by word; empty: all.
+    /// Empty means all.
     pub severity: Vec<String>,
     /// Labels that a monitor must have.
     pub labels: BTreeMap<String, String>,
-    /// Monitors by name; empty: all.
+    /// Monitor names. Empty means all.
     pub monitors: Vec<String>,
-    /// Events by word; empty: all but `system`.
+    /// Empty means all except `system`.
     pub events: Vec<String>,
-    /// Scopes by word; empty: `global`.
+    /// Empty means `global`.
     pub scopes: Vec<String>,
     /// Channels by name or id; at least one.
     pub to: Vec<String>,
-    /// Who hears of it later, in the order of time.
+    /// The escalation steps, in order of increasing delay.
     pub then: Vec<StepDraft>,
-    /// When the first reminder comes; zero, like none: never.
+    /// The delay of the first reminder. Zero or `None` disables reminders.
     pub remind: Option<Duration>,
 }
 
-/// A step of a route as a user gives it.
+/// An unvalidated escalation step.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct StepDraft {
-    /// How long after the incident began.
+    /// The delay after the incident opened.
     pub after: Duration,
     /// Channels by name or id; at least one.
     pub to: Vec<String>,
 }
 
-/// The names that a route may use.
+/// Resolves the references in a route.
 pub trait RouteNames {
-    /// The name of the monitor or heartbeat that a name or id means.
+    /// Looks up a monitor or heartbeat by name or ID.
     fn monitor(&self, reference: &str) -> Option<Name>;
 
-    /// The id of the channel that a name or id means.
+    /// Looks up a channel by name or ID.
     fn channel(&self, reference: &str) -> Option<ChannelId>;
 }
 
 impl RouteDraft {
-    /// Checks everything at once. Id, time and version are the caller's.
+    /// Validates the draft. The caller sets the ID, creation time and version.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
+    /// Every invalid field.
     pub fn check(&self, names: &impl RouteNames) -> Result<Route, Problems> {
         let mut problems = Problems::none();
         let name = Name::parse(&self.name);
@@ -137,22 +136,22 @@ impl RouteDraft {
             to: channels("then", &step.to, names, problems),
         };
         let then: Vec<Step> = self.then.iter().map(step).collect();
-        let as_given = |id| {
-            let mut given = self.then.iter().flat_map(|step| &step.to);
-            let given = given.find(|reference| names.channel(reference) == Some(id));
-            given.cloned().unwrap_or_default()
+        let channel_reference = |id| {
+            let mut input = self.then.iter().flat_map(|step| &step.to);
+            let input = input.find(|reference| names.channel(reference) == Some(id));
+            input.cloned().unwrap_or_default()
         };
-        steps::check(&then, to, &self.events, &as_given, problems);
+        steps::check(&then, to, &self.events, &channel_reference, problems);
         then
     }
 }
 
-pub(crate) fn words<T>(field: &str, given: &[String], problems: &mut Problems) -> Vec<T>
+pub(crate) fn words<T>(field: &str, input: &[String], problems: &mut Problems) -> Vec<T>
 where
     T: std::str::FromStr<Err = InvalidWord>,
 {
     let mut found = Vec::new();
-    for word in given {
+    for word in input {
         match word.parse::<T>() {
             Ok(value) => found.push(value),
             Err(error) => problems.add(field, error.to_string(), ""),
@@ -162,12 +161,12 @@ where
 }
 
 pub(crate) fn monitors(
-    given: &[String],
+    input: &[String],
     names: &impl RouteNames,
     problems: &mut Problems,
 ) -> Vec<Name> {
     let mut found = Vec::new();
-    for reference in given {
+    for reference in input {
         match names.monitor(reference) {
             Some(monitor) => found.push(monitor),
             None => problems.add_dangling(
@@ -182,12 +181,12 @@ pub(crate) fn monitors(
 
 pub(crate) fn channels(
     field: &str,
-    given: &[String],
+    input: &[String],
     names: &impl RouteNames,
     problems: &mut Problems,
 ) -> Vec<ChannelId> {
     let mut found = Vec::new();
-    for reference in given {
+    for reference in input {
         match names.channel(reference) {
             Some(channel) if found.contains(&channel) => {}
             Some(channel) => found.push(channel),

@@ -1,4 +1,4 @@
-//! Channels and routes as notifications are decided on.
+//! The part of a project's configuration that notifications depend on.
 
 use std::collections::BTreeMap;
 
@@ -10,31 +10,29 @@ use crate::notify::channel::{Channel, Route};
 use crate::outcome::ReasonCode;
 use crate::silence::Silence;
 
-/// What of the configuration a notification is decided on, as it stands now.
+/// A snapshot of a project's notification configuration.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Routing {
-    /// Every channel of the project.
     pub channels: BTreeMap<ChannelId, Channel>,
-    /// Every route of the project.
     pub routes: BTreeMap<RouteId, Route>,
-    /// Every silence that is kept, oldest first.
+    /// All retained silences, oldest first.
     pub silences: Vec<Silence>,
-    /// Display names of regions that the operator set; the others follow from the region's id.
+    /// Custom region display names. The others are derived from the region ID.
     pub region_names: BTreeMap<Region, String>,
-    /// The coordinator's address for people, for links.
+    /// The base URL for links.
     pub public_url: String,
-    /// The store's life: a part of every key.
+    /// The store epoch, which is part of every idempotency key.
     pub epoch: Epoch,
 }
 
 impl Routing {
-    /// The channel that gets a copy of what this one cannot deliver.
+    /// A channel's fallback channel, if it exists.
     pub(super) fn fallback(&self, channel: ChannelId) -> Option<ChannelId> {
         let fallback = self.channels.get(&channel)?.fallback?;
         self.channels.contains_key(&fallback).then_some(fallback)
     }
 
-    /// Whether an incident is the failure of this very channel.
+    /// Whether the incident reports the failure of this channel.
     pub(super) fn tells_own_failure(&self, incident: &Incident, channel: ChannelId) -> bool {
         match &incident.subject {
             Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
@@ -45,7 +43,7 @@ impl Routing {
         }
     }
 
-    /// The operator's names of the regions in a body, frozen with the row.
+    /// The custom display names of the regions in a payload, to be stored in its outbox entry.
     pub(super) fn names_in(&self, body: &Body) -> BTreeMap<Region, String> {
         let Some(regions) = &body.data.regions else {
             return BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Outbox rows: one message about one transition to one channel, until it is settled.
+//! Outbox entries and their delivery state.
 
 use std::collections::BTreeMap;
 
@@ -9,63 +9,54 @@ use crate::name::Region;
 use crate::notify::dependencies::HELD_BY;
 use crate::time::Time;
 
-/// One message about one transition to one channel.
+/// An outbox entry: one notification about one transition for one channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Row {
-    /// Orders rows; the key of the row in the store.
+    /// Orders the entries, and is their key in the store.
     pub id: u64,
-    /// The idempotency key: the same on every attempt, never shared by two rows.
+    /// The idempotency key: unique to this entry, and the same in every attempt.
     pub key: String,
-    /// What it is about.
     pub subject: RowSubject,
     /// The transition's number within its subject.
     pub seq: u32,
-    /// Where it goes.
     pub channel: ChannelId,
-    /// Why it is sent.
     pub purpose: Purpose,
     /// The event's type, such as `incident.opened`.
     pub event: String,
-    /// The webhook body, frozen: JSON as receivers rely on it. Other channels render from it.
-    /// Empty while a step waits: it says how the incident stands when it is due.
+    /// The webhook payload as JSON, from which other channel types also render. Empty while an
+    /// escalation step waits, because it describes the incident at the due time.
     pub body: String,
-    /// Display names of regions that the operator had set when it was made: with the body, all
-    /// that a message to people is rendered from.
+    /// The custom region display names at creation. Rendering needs only these and the body.
     pub region_names: BTreeMap<Region, String>,
-    /// When it was made.
     pub created_at: Time,
     /// Attempts so far.
     pub attempts: u32,
     /// When the next attempt is due.
     pub next_at: Time,
-    /// Where it stands.
     pub state: RowState,
-    /// Who gets a copy when this cannot be delivered. `None` also where that channel is told of the
-    /// transition by a row of its own.
+    /// The channel that gets a copy if delivery fails. Also `None` if that channel has its own
+    /// entry for the transition.
     pub fallback: Option<ChannelId>,
-    /// Whether the fallback has got its copy.
+    /// Whether the entry was copied to the fallback channel.
     pub fell_back: bool,
-    /// When the first of its attempts failed.
     pub first_failed_at: Option<Time>,
-    /// What the last attempt met; empty before the first. For a waiting row, the silence
-    /// or dependency that holds it.
+    /// The error of the last attempt, or empty. For a waiting entry, the silence or dependency that
+    /// holds it.
     pub last_error: String,
-    /// Which of the channel's receivers it goes to.
     pub recipients: Recipients,
 }
 
-/// Which of its channel's receivers a row goes to: by default all of them. Mail channels alone have
-/// several.
+/// Restricts an entry to some recipients of an email channel. The default is all of them.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Recipients {
-    /// Only this one: it refused the message for a while, the others have it.
+    /// The only recipient, who is retried separately after a temporary rejection.
     pub only: Option<String>,
-    /// Not these: they refused the message for good, or get it by rows of their own.
+    /// Excluded recipients, who were rejected permanently or have separate entries.
     pub without: Vec<String>,
 }
 
 impl Row {
-    /// A notice that nobody has tried yet, due now, without its text.
+    /// A pending `Notice` that is due now and has no event or body yet.
     #[must_use]
     pub fn new(
         id: u64,
@@ -96,7 +87,8 @@ impl Row {
         }
     }
 
-    /// Whether its time has not come: it is not tried, the owner of its subject decides on it when it is due.
+    /// Whether the entry is deferred. It is not attempted until it is due and its subject's owner
+    /// has evaluated it.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
         let waits = match self.purpose {
@@ -126,23 +118,23 @@ impl Row {
     }
 }
 
-/// Where a row stands. All but `Pending` are settled.
+/// The delivery state of an outbox entry. All states except `Pending` are final ("settled").
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RowState {
     /// Not yet delivered.
     Pending,
-    /// The receiver took it.
+    /// Delivered at this time.
     Sent(Time),
-    /// Not sent, and why.
+    /// Deliberately not sent, for this reason.
     Suppressed(String),
-    /// A later row says it; its key.
+    /// Replaced by the entry with this idempotency key.
     Superseded(String),
-    /// Given up, and why.
+    /// Delivery was abandoned, for this reason.
     Dead(String),
 }
 
-/// The idempotency key of the message that carries `rows`. A digest that is retried with other rows
-/// gets a new key, so that a recipient does not discard it as a duplicate.
+/// The idempotency key of the notification that carries `rows`. A digest that is retried with other
+/// entries gets a new key, so that a recipient does not discard it as a duplicate.
 #[must_use]
 pub fn message_key(rows: &[Row]) -> String {
     match rows {

@@ -4,8 +4,8 @@
 //! its responses, and a line in [`with_services!`](crate::with_services). The code that stores,
 //! shows and delivers to channels is generic over them.
 //!
-//! A URL is taken as people paste it, and one that can take no message is told before an incident
-//! needs it. Any host that no service claims may be a proxy, or speak the same, and is taken.
+//! Pasted URLs are cleaned up, and one that cannot work is rejected when the channel is saved.
+//! Unknown hosts are accepted, because they may be proxies or compatible services.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -76,48 +76,47 @@ macro_rules! declare_services {
 
 with_services!(declare_services);
 
-/// Most of a service's answer that is repeated, in characters.
+/// Maximum length of a quoted response, in characters.
 const SAID_MAX: usize = 160;
 /// Longest setting other than a URL, in bytes.
 const SETTING_MAX: usize = 1024;
-/// Parts of a URL that are too short to be a secret, in bytes: `api`, `hooks`.
+/// Shorter URL parts, such as `api` and `hooks`, are not treated as secrets. In bytes.
 const PART_MIN: usize = 6;
 
-/// All that is particular to one service.
+/// The definition of a notification service.
 pub struct Service {
-    /// Its identifier in all interfaces, in snake case. Its flag has hyphens instead.
+    /// The identifier in all interfaces, in snake case. The flag uses hyphens instead.
     pub name: &'static str,
-    /// What such a channel is, for help texts.
+    /// The description in help texts.
     pub about: &'static str,
-    /// Its name for people.
+    /// The display name.
     pub title: &'static str,
     /// The heading under which the dashboard offers it.
     pub category: Category,
     /// How errors refer to such a channel: `a Slack channel`.
     pub what: &'static str,
-    /// Its settings. The flag of the first is named after the service.
+    /// The flag of the first setting is named after the service.
     pub settings: &'static [Setting],
-    /// Where it is unless [`URL`] is set; empty where that is required.
+    /// The default for [`URL`]. Empty if that setting is required.
     pub address: &'static str,
-    /// Refuses settings that cannot work, and brings the others into their stored form.
+    /// Validates and normalizes the settings.
     pub check: fn(&mut Settings, &mut Problems),
-    /// The method of its requests.
     pub method: Method,
-    /// The content type of its requests.
     pub content_type: &'static str,
-    /// Additional headers of its requests, such as credentials.
+    /// Additional request headers, such as credentials.
     pub headers: fn(&Settings) -> Vec<Header>,
     /// The requests for a notification, in order. Empty for an event that the service does not use.
     pub requests: fn(&Settings, &Outgoing) -> Vec<Request>,
-    /// What an answer means.
+    /// Classifies a response.
     pub answer: fn(&Settings, &Reply) -> Answer,
-    /// The setting and its new value, no secret, where a refusal says that the receiver has moved.
+    /// If an error response reports that the destination has moved, returns the setting to update
+    /// and its new, non-secret value.
     pub moved: fn(&Reply) -> Option<(&'static str, String)>,
-    /// Of a pager, which keeps an alert for each incident: whether an event opens one.
+    /// For paging services, which keep one alert per incident: whether an event opens an alert.
     pub opens_alert: Option<fn(&Body) -> bool>,
     /// A setting and its value with which a channel receives every event instead of digests.
     pub no_digests_if: Option<(&'static str, &'static str)>,
-    /// What a success does not promise.
+    /// A note for users if a successful response does not guarantee delivery.
     pub caveat: Option<&'static str>,
     /// A limit that the service enforces without rejecting requests, so the sender must observe it.
     pub rate_limit: Option<RateLimit>,
@@ -125,7 +124,7 @@ pub struct Service {
     pub connection_limit: Option<usize>,
     /// The shortest time between the starts of two attempts, if the service rejects bursts.
     pub min_interval: Option<Duration>,
-    /// The hosts that are this service's alone, where it has any.
+    /// The hosts that belong exclusively to this service, if any.
     pub site: Option<Site>,
 }
 
@@ -143,7 +142,6 @@ pub enum Category {
 }
 
 impl Category {
-    /// Its heading.
     #[must_use]
     pub const fn title(self) -> &'static str {
         match self {
@@ -155,13 +153,13 @@ impl Category {
     }
 }
 
-/// What is to be told.
+/// A notification to deliver.
 pub struct Outgoing {
-    /// As people read it.
+    /// The human-readable form.
     pub message: Message,
     /// The event; a digest has none.
     pub body: Option<Body>,
-    /// The same on every attempt.
+    /// The idempotency key.
     pub key: String,
 }
 
@@ -176,50 +174,48 @@ impl Outgoing {
 /// One request. Its method and headers are those of its [`Service`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
-    /// Where to; a secret.
+    /// Treated as a secret.
     pub url: String,
     /// In the content type of the service.
     pub body: String,
 }
 
-/// What came back.
+/// An HTTP response from a service.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reply {
-    /// The HTTP status.
     pub status: u16,
-    /// How long the header asks to wait.
+    /// The delay in the `Retry-After` header.
     pub retry_after: Option<Duration>,
     /// The beginning of the body.
     pub body: Vec<u8>,
 }
 
-/// Hosts of a service.
+/// Recognizes the URLs of a service.
 pub struct Site {
-    /// The kinds of channels that can send there.
+    /// The channel types that can post to these hosts.
     pub kinds: &'static [&'static str],
-    /// Hosts of webhooks, which all speak TLS: a URL that begins with one lacks only its scheme.
+    /// The webhook hosts. All use TLS, so a missing scheme defaults to `https`.
     pub hosts: &'static [&'static str],
-    /// What a URL leads to; `None` where that is not known, or not this service's.
+    /// Classifies a URL. `None` if it is unrecognized or belongs to another service.
     pub place: fn(&Url) -> Option<Place>,
-    /// Where people find the URL of a webhook.
+    /// Instructions for finding the webhook URL.
     pub remedy: &'static str,
 }
 
-/// What a URL of a service leads to.
+/// The type of a service's URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Place {
-    /// It takes messages.
     Webhook,
-    /// It is for people.
+    /// A web page, which cannot receive notifications.
     Page,
 }
 
-/// A URL that takes no messages of a channel's kind.
+/// The error for a URL that a channel type cannot use.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Misplaced {
-    /// What it is instead.
+    /// What the URL actually is.
     pub message: String,
-    /// Which kind takes it, or where the right URL is found.
+    /// The correct channel type, or where to find the correct URL.
     pub remedy: String,
 }
 
@@ -249,16 +245,15 @@ impl Service {
         site: None,
     };
 
-    /// Its setting of this name.
     #[must_use]
     pub fn setting(&self, name: &str) -> Option<&'static Setting> {
         self.settings.iter().find(|setting| setting.name == name)
     }
 
-    /// Settings as they are to be stored.
+    /// Validates and normalizes settings for storage.
     ///
     /// # Errors
-    /// One is unknown, missing, too long, or cannot work.
+    /// A setting is unknown, missing, too long or invalid.
     pub fn checked(&self, mut settings: Settings) -> Result<Settings, Problems> {
         let mut problems = Problems::none();
         let field = |name: &str| format!("{}.{name:.40}", self.name);
@@ -327,7 +322,7 @@ impl fmt::Debug for Service {
 }
 
 impl Reply {
-    /// Without the secret of the message's link: a refusal may quote what it refuses, and is logged.
+    /// Masks the acknowledgment token, because error responses can echo the request and are logged.
     #[must_use]
     pub fn without_link_of(&self, message: &Message) -> Self {
         let mut reply = self.clone();
@@ -339,27 +334,27 @@ impl Reply {
         reply
     }
 
-    /// What the status means, with a line of the receiver's own about a refusal; empty without one.
+    /// Classifies the status, and appends `detail` to a failure unless it is empty.
     #[must_use]
-    pub fn answer(&self, said: &str) -> Answer {
+    pub fn answer(&self, detail: &str) -> Answer {
         let mut answer = Answer::of_status(self.status, self.retry_after);
         if let Answer::Failed(failure) = &mut answer
-            && !said.is_empty()
+            && !detail.is_empty()
         {
-            failure.text = format!("{}: {said}", failure.text);
+            failure.text = format!("{}: {detail}", failure.text);
         }
         answer
     }
 }
 
-/// The meaning of an answer whose body is plain text. A refusal is repeated, since only the service
-/// knows what it disliked.
+/// Classifies a plain text response. A failure quotes the body, which is the only source of its
+/// cause.
 pub(super) fn plain_answer(url: &str, reply: &Reply) -> Answer {
     let failure = reply.false_success(url);
     failure.unwrap_or_else(|| reply.answer(&said(&String::from_utf8_lossy(&reply.body), url)))
 }
 
-/// One line of what a service said, without what of the URL may be a secret.
+/// The first line of a response, truncated and with potentially secret parts of `url` masked.
 pub(super) fn said(text: &str, url: &str) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
     let mut line: String = line
@@ -380,8 +375,8 @@ pub(super) fn said(text: &str, url: &str) -> String {
     }
 }
 
-/// A URL without what came along when it was copied: blanks, quotes, the brackets of Slack's links
-/// (`<URL>`, `<URL|text>`). The scheme is added where the host leaves no doubt about it.
+/// Strips copy-and-paste artifacts from a URL: whitespace, quotes and Slack's link markup (`<URL>`,
+/// `<URL|text>`). Adds a missing scheme for known hosts.
 #[must_use]
 pub fn pasted_url(text: &str) -> Cow<'_, str> {
     let text = text.trim_matches(is_pasted);
@@ -399,7 +394,7 @@ pub fn pasted_url(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Why a channel of this kind cannot use a URL, if that is sure.
+/// Returns an error if this channel type definitely cannot use the URL.
 #[must_use]
 pub fn misplaced(kind: &str, url: &str) -> Option<Misplaced> {
     let url = Url::parse(url).ok()?;

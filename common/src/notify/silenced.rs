@@ -1,14 +1,16 @@
-//! What becomes of messages in a silence. It is decided in the commit of their transition: judged at sending,
-//! the channel would count as told already.
+//! Holds, releases and cancels notifications that a silence affects.
 //!
-//! | message                                             | in a silence                                      |
-//! |-----------------------------------------------------|---------------------------------------------------|
-//! | a beginning, a widening, a warning                  | is held, and decided again when the silence ends  |
-//! | a step, a reminder                                  | waits on                                          |
-//! | the acknowledgement and the end of what was told    | goes out                                          |
-//! | anything else                                       | is suppressed                                     |
+//! Silences apply when the transition is committed. At delivery, the channel would already be
+//! recorded as notified.
 //!
-//! A held row waits in the outbox as a step does, with the silence as its `last_error`.
+//! | Notification                                        | During a silence                  |
+//! |-----------------------------------------------------|-----------------------------------|
+//! | Opening, change to global scope, warning            | Held, then evaluated again        |
+//! | Escalation step, reminder                           | Postponed                         |
+//! | Acknowledgment or resolution, to a notified channel | Sent                              |
+//! | Anything else                                       | Suppressed                        |
+//!
+//! A held entry waits in the outbox like an escalation step, with the silence as its `last_error`.
 
 use std::time::Duration;
 
@@ -23,8 +25,8 @@ use crate::notify::row::{Purpose, Row, RowState};
 use crate::notify::{hold, plan, reminders, reroute, steps};
 use crate::time::Time;
 
-/// A row that waits until a time. That is never the time that it had: by it the outbox tells an answer
-/// from the row as it was.
+/// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
+/// the owner's decision from an unchanged entry.
 pub(super) fn later(row: Row, due: Time) -> Row {
     let next_at = if row.next_at == due {
         due + Duration::from_millis(1)
@@ -34,7 +36,7 @@ pub(super) fn later(row: Row, due: Time) -> Row {
     Row { next_at, ..row }
 }
 
-/// A row that has waited, to be sent now.
+/// Releases a waiting entry for immediate delivery.
 pub(super) fn release(row: Row, body: &Body, routing: &Routing, now: Time) -> Row {
     Row {
         purpose: if row.purpose == Purpose::Held {
@@ -51,14 +53,14 @@ pub(super) fn release(row: Row, body: &Body, routing: &Routing, now: Time) -> Ro
     }
 }
 
-/// A held row that is not sent after all.
+/// Cancels a held entry.
 #[must_use]
-pub fn withdraw(row: Row, why: &str) -> Row {
-    let why = format!("{}; {why}", row.last_error);
-    steps::withdraw(row, &why)
+pub fn withdraw(row: Row, reason: &str) -> Row {
+    let reason = format!("{}; {reason}", row.last_error);
+    steps::withdraw(row, &reason)
 }
 
-/// A waiting row whose incident is over, or whose monitor is gone.
+/// Cancels a waiting entry whose incident was resolved or whose monitor was removed.
 #[must_use]
 pub fn over(row: Row) -> Row {
     match row.purpose {
@@ -74,8 +76,8 @@ pub fn over(row: Row) -> Row {
     }
 }
 
-/// Decides on any waiting row of an incident: the row as it is to be stored, then the reminder that follows
-/// it. `incident.told` is brought up to date; `notify` is the monitor's own list.
+/// Evaluates a waiting outbox entry and updates `incident.told`. Returns the entry to store,
+/// followed by the next reminder, if any. `notify` is the monitor's own list.
 pub fn decide(
     row: Row,
     incident: &mut Incident,
@@ -87,8 +89,8 @@ pub fn decide(
     let (row, next) = match row.purpose {
         _ if !incident.is_open() => return vec![over(row)],
         _ if reroute::is_replaced(&row, incident) => {
-            let why = "it was rescheduled after a configuration change";
-            return vec![steps::withdraw(row, why)];
+            let reason = "it was rescheduled after a configuration change";
+            return vec![steps::withdraw(row, reason)];
         }
         Purpose::Reminder(n) => (
             reminders::fire(row, incident, routing, now),
@@ -147,7 +149,7 @@ fn fire(
         };
         steps::tell(incident, row.channel, events);
     }
-    // A fallback that is picked too has a held row of its own.
+    // A fallback channel that is also selected has its own held entry.
     row.fallback =
         steps::fallback(incident, row.channel, routing, now).filter(|to| !picked.contains_key(to));
     release(row, &body, routing, now)

@@ -1,21 +1,20 @@
-//! Steps: who else is told when nobody has taken an incident for a while.
+//! Escalation steps, which notify more channels while an incident is unacknowledged.
 //!
-//! # The rules
-//! - A step is a row that waits in the outbox, made in the commit of the transition that begins it
-//!   ([`begin`]): one for each channel that was not told yet, due with the earliest step that leads
-//!   there. It counts from the opening, or from the widening: that one begins the steps anew.
-//! - When its time comes the incident's owner reads the incident again ([`fire`]) and sends it, as
-//!   the incident stands then, or says why not: resolved, acknowledged, told already, another scope
-//!   by now, no route that leads there any more. A route that was changed to wait longer is obeyed.
-//! - A channel hears of a beginning once. A step never repeats it, but to a fallback that got the
-//!   copy of another channel: the copy said so, the step is its own.
-//! - Whoever was told by a step hears what follows and the end, like everybody who was told.
+//! # Rules
+//! - [`begin`] creates a waiting outbox entry in the transition's commit for each channel that is
+//!   not yet notified, due at its earliest step. Delays count from the opening, and restart when
+//!   the incident becomes global.
+//! - When the entry is due, the incident's owner calls [`fire`], which sends the current state. The
+//!   step is canceled if the incident is resolved, acknowledged or has another scope, or if the
+//!   channel is already notified or no longer routed. If the delay was increased, it is postponed.
+//! - A step never repeats a channel's opening notification. A fallback copy does not count as one,
+//!   because it is marked as another channel's.
+//! - A channel that a step notifies also receives later updates and the resolution.
 //!
-//! The owner that commits acknowledgements also commits the firing, one after the other: no step
-//! fires after an acknowledgement. One that fired before is delivered, as every row is.
+//! The same owner commits acknowledgments and steps, so no step fires after an acknowledgment. A
+//! step that has already fired is still delivered.
 //!
-//! # What this module does not do
-//! It does not wait: [`crate::notify::delivery`] holds the rows until they are due.
+//! [`crate::notify::delivery`] holds the entries until they are due.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -37,11 +36,11 @@ use crate::notify::silenced::{later, release};
 use crate::problem::Problems;
 use crate::time::Time;
 
-/// Most steps of a route.
+/// The maximum number of steps per route.
 pub const STEPS_MAX: usize = 10;
-/// The earliest step.
+/// The minimum escalation delay.
 pub const AFTER_MIN: Duration = Duration::from_secs(1);
-/// The latest step.
+/// The maximum escalation delay.
 pub const AFTER_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Whether a route may have this many steps. If not, its steps are not validated.
@@ -53,8 +52,8 @@ pub(super) fn check_count(count: usize, problems: &mut Problems) -> bool {
     count <= STEPS_MAX
 }
 
-/// Says what is wrong with a route's steps; `to` are the channels that it leads to at once, `name`
-/// tells how the user calls a channel.
+/// Validates a route's steps. `to` lists its immediate channels, and `name` returns a channel's
+/// name for errors.
 pub fn check(
     then: &[Step],
     to: &[ChannelId],
@@ -65,12 +64,12 @@ pub fn check(
     if !check_count(then.len(), problems) {
         return;
     }
-    let tells = asks_for(events, event::OPENED) || asks_for(events, event::SYSTEM);
-    if !then.is_empty() && !tells {
+    let includes_opening = asks_for(events, event::OPENED) || asks_for(events, event::SYSTEM);
+    if !then.is_empty() && !includes_opening {
         let message = "escalation steps require the `opened` event";
         problems.add("then", message, "add `opened` to the route's events");
     }
-    let mut told: BTreeSet<ChannelId> = to.iter().copied().collect();
+    let mut notified: BTreeSet<ChannelId> = to.iter().copied().collect();
     let mut before: Option<Duration> = None;
     for step in then {
         let after = duration::format(step.after);
@@ -94,7 +93,7 @@ pub fn check(
             problems.add("then", message, "specify a channel");
         }
         for channel in &step.to {
-            if !told.insert(*channel) {
+            if !notified.insert(*channel) {
                 let name = name(*channel);
                 let message =
                     format!("channel `{name}` is already notified before the step at {after}");
@@ -105,17 +104,16 @@ pub fn check(
     }
 }
 
-/// A step for a channel, with what all routes that lead there ask for.
+/// The escalation to one channel, merged from all matching routes.
 #[derive(Clone, Debug)]
 pub struct Wanted<'a> {
-    /// The earliest.
+    /// The earliest step.
     pub first: StepPick<'a>,
-    /// The events that the channel then hears of; empty means all.
+    /// The events that the channel then receives. Empty means all.
     pub events: Vec<String>,
 }
 
-/// The steps of a case: for each channel that exists and is not told yet the earliest that leads
-/// there.
+/// The earliest matching step for each existing channel that has not been notified.
 #[must_use]
 pub fn wanted<'a>(
     case: &Case<'_>,
@@ -143,7 +141,7 @@ pub fn wanted<'a>(
     wanted
 }
 
-/// The rows of the steps that an incident's last transition begins.
+/// Creates the outbox entries for the steps that an incident's last transition starts.
 pub(super) fn begin(
     incident: &Incident,
     kind: TransitionKind,
@@ -171,9 +169,8 @@ pub(super) fn begin(
         .collect()
 }
 
-/// Decides on a step whose time has come. The answer is the row as it is to be stored: with its
-/// body when it is to be sent now, and then `incident.told` is brought up to date; settled with the
-/// reason when it is not to be sent; waiting with a later time when its route says so by now.
+/// Evaluates a due step and returns the entry to store: released with a body, suppressed with a
+/// reason, or postponed. Releasing it also updates `incident.told`.
 #[must_use]
 pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time) -> Row {
     if let Some(why) = withheld(&row, incident, routing) {
@@ -228,7 +225,7 @@ pub(super) fn due_at(
     Some(from + step.after)
 }
 
-/// Who gets a copy of what a channel is told late: nobody who knows, and nobody who is silenced.
+/// The fallback channel of a deferred notification, unless it is already notified or silenced.
 pub(super) fn fallback(
     incident: &Incident,
     of: ChannelId,
@@ -241,19 +238,19 @@ pub(super) fn fallback(
         .filter(|to| !is_told(incident, *to) && !is_silenced(*to))
 }
 
-/// The row, not to be sent, and why.
+/// Suppresses an entry with a reason.
 #[must_use]
-pub fn withdraw(mut row: Row, why: &str) -> Row {
-    row.state = RowState::Suppressed(why.to_owned());
+pub fn withdraw(mut row: Row, reason: &str) -> Row {
+    row.state = RowState::Suppressed(reason.to_owned());
     row
 }
 
-/// Why the step of an incident that is over is not sent.
+/// The suppression reason for a step of a resolved incident.
 pub const OVER: &str = "the incident was resolved before this escalation step was due";
 const NO_ROUTE: &str = "no matching route escalates to this channel";
 
 fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String> {
-    let why = match incident.status {
+    let reason = match incident.status {
         IncidentStatus::Resolved => OVER.to_owned(),
         IncidentStatus::Acknowledged => {
             let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
@@ -270,7 +267,7 @@ fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String>
         }
         IncidentStatus::Open => return None,
     };
-    Some(why)
+    Some(reason)
 }
 
 pub(super) fn still_wanted<'a>(
@@ -284,9 +281,9 @@ pub(super) fn still_wanted<'a>(
 
 pub(super) fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
     match incident.told.iter_mut().find(|t| t.channel == channel) {
-        Some(told) => {
-            told.events = extended(told, &events);
-            told.opened = true;
+        Some(notified) => {
+            notified.events = extended(notified, &events);
+            notified.opened = true;
         }
         None => incident.told.push(NotifiedChannel {
             channel,
@@ -296,10 +293,10 @@ pub(super) fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<Stri
     }
 }
 
-/// Whether a channel was told of the beginning, or follows without one, as its route wants.
+/// Whether a channel received the opening, or subscribes to updates without it.
 pub(super) fn is_told(incident: &Incident, channel: ChannelId) -> bool {
-    let mut told = incident.told.iter().filter(|t| t.channel == channel);
-    told.any(|t| {
+    let mut notified = incident.told.iter().filter(|t| t.channel == channel);
+    notified.any(|t| {
         let follows = asks_for(&t.events, event::UPDATED) && !asks_for(&t.events, event::OPENED);
         t.opened || follows
     })

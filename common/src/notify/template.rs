@@ -1,7 +1,7 @@
-//! Webhook bodies from a user's template.
+//! Validates and renders user-defined templates for webhook bodies.
 //!
-//! Values print as JSON, so that no name or reason can break the body. A template is tried on every
-//! type of event before it is saved: an outage is the wrong time to find its mistakes.
+//! Values print as JSON, so that no name or reason can corrupt the body. A template is tested with
+//! every event type before it is saved, so that errors do not first appear during an outage.
 
 use std::collections::BTreeMap;
 
@@ -22,15 +22,15 @@ pub(super) mod samples;
 
 use escape::Syntax;
 
-/// Longest template and longest body, in bytes.
+/// Maximum sizes of a template and of its output, in bytes.
 const SOURCE_MAX: usize = 16 * 1024;
 const BODY_MAX: usize = 64 * 1024;
-/// Instructions for one body; a usual template takes about a hundred.
+/// The instruction limit for one rendering. A typical template uses about 100.
 const FUEL: u64 = 20_000;
 const HEADERS_MAX: usize = 32;
 /// Longest header, in bytes.
 const HEADER_MAX: usize = 4096;
-/// Headers that follow from URL, body and signature.
+/// Headers that are derived from the URL, body and signature.
 const OWN_HEADERS: [&str; 7] = [
     "connection",
     "content-length",
@@ -41,7 +41,7 @@ const OWN_HEADERS: [&str; 7] = [
     "webhook-timestamp",
 ];
 
-/// Why a template gives no body. Quotes none of it: it may hold secrets.
+/// A template error. It never quotes the template, which may contain secrets.
 #[derive(Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{0}")]
 pub struct TemplateError(String);
@@ -60,10 +60,11 @@ impl From<minijinja::Error> for TemplateError {
     }
 }
 
-/// The body for an event; `None` where the template gives only blanks, and nothing is to be sent.
+/// Renders the body for an event. Returns `None` if the output is blank, which means that nothing
+/// is sent.
 ///
 /// # Errors
-/// The template fails, or exceeds a bound.
+/// The template fails, or exceeds a limit.
 pub fn render(
     source: &str,
     body: &Body,
@@ -123,7 +124,7 @@ pub fn check_stored(source: &str, content_type: Option<&str>, problems: &mut Pro
     }
 }
 
-/// Refuses headers that cannot be sent. Values may be secrets and are not repeated.
+/// Validates custom headers. Errors do not quote values, which may be secret.
 pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
     const FIELD: &str = "webhook.header";
     if headers.len() > HEADERS_MAX {
@@ -136,7 +137,7 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
     let is_token = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     for (at, (name, value)) in headers.iter().enumerate() {
         let is_it = |other: &str| other.eq_ignore_ascii_case(name);
-        let (wrong, remedy) = if name.is_empty() || !name.chars().all(is_token) {
+        let (problem, remedy) = if name.is_empty() || !name.chars().all(is_token) {
             ("is not a valid header name", "use `Name: value`")
         } else if OWN_HEADERS.into_iter().any(is_it) {
             ("is set by Vigilmon", "remove it")
@@ -150,7 +151,7 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
         } else {
             continue;
         };
-        problems.add(FIELD, format!("`{name:.40}` {wrong}"), remedy);
+        problems.add(FIELD, format!("`{name:.40}` {problem}"), remedy);
     }
 }
 

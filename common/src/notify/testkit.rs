@@ -67,7 +67,7 @@ pub(super) fn route(n: u8, to: &[u8]) -> Route {
     }
 }
 
-/// Gives a route steps: after so many seconds to these channels.
+/// Adds escalation steps, each a delay in seconds and its channels.
 pub(super) fn then(mut route: Route, steps: &[(u64, &[u8])]) -> Route {
     let step = |(after, to): &(u64, &[u8])| Step {
         after: Duration::from_secs(*after),
@@ -193,7 +193,7 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
     incident
 }
 
-/// Moves the incident as `decide` would.
+/// Applies a transition as `decide` would.
 pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
     use Standing::{Abstaining, Failing, Passing};
     let at = START + Duration::from_secs(u64::from(incident.seq()) * 60);
@@ -225,20 +225,20 @@ pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
         }
         TransitionKind::Opened | TransitionKind::Commented | TransitionKind::Flapping => {}
     }
-    let by_hand = matches!(
+    let is_manual = matches!(
         kind,
         TransitionKind::Acknowledged | TransitionKind::Commented
     );
     let is_system = matches!(incident.subject, Subject::System(_));
-    let author = match by_hand {
+    let author = match is_manual {
         true => Author::of("ada".to_owned(), "on it"),
         false => Author::default(),
     };
-    let evidence = (!by_hand && !is_system).then(|| evidence(&standings));
+    let evidence = (!is_manual && !is_system).then(|| evidence(&standings));
     incident.add(kind, author, evidence, at);
 }
 
-/// Messages such as nobody should send: huge, empty, full of markup, of every script.
+/// Adversarial messages: huge, empty, full of markup, and in any script.
 pub(super) fn hostile() -> impl Strategy<Value = Message> {
     let markup =
         "(<!channel>|<@1>|&amp;|&|<|>|\\*|_|`|\\||\\[x\\]\\(y\\)|@everyone|🔴|\u{202e}|\n| ){0,6}";

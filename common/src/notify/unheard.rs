@@ -1,15 +1,13 @@
-//! Monitors and heartbeats whose failure nobody is told of.
+//! Finds unrouted monitors and heartbeats, whose outages would notify no channel.
 //!
-//! Routes take what they match and nothing else, so one that is added, changed or removed may leave
-//! a monitor without any channel. That is said when it happens, not when the monitor is down.
+//! Any route change can leave a monitor unrouted, and users should learn that before an outage.
 //!
-//! One is heard of when its global incident, as it opens, is told to somebody: by a route, by a
-//! step of one, by its own `notify`, or because there is no route. A channel that is switched off tells
-//! nobody, but its fallback, if it has one, gets its messages. Regional incidents do not count: they
-//! are told only where somebody asks for them.
+//! A monitor is routed if the opening of its global incident reaches a channel through a route, an
+//! escalation step, its own `notify` or default routing. A disabled channel counts only if its
+//! fallback is enabled. Regional incidents are opt-in, so they are ignored.
 //!
-//! The comparison is that of [`matching`], which also sends. Monitors that routes cannot tell apart
-//! are compared once, so that thousands of them take milliseconds.
+//! This uses the same [`matching`] as real notifications. Results are cached for monitors that
+//! routes cannot distinguish, so thousands of monitors take milliseconds.
 //!
 //! [`matching`]: crate::notify::matching
 
@@ -26,30 +24,26 @@ use crate::notify::matching::{About, Case, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
 
-/// What to do in a project without channels.
+/// The fix for a project without channels.
 const ADD_CHANNEL: &str = "add a channel with `vigilmon channel add`";
-/// What to do where every channel is switched off.
+/// The fix if every channel is disabled.
 const ALL_OFF: &str = "all channels are disabled; run `vigilmon channel list` to see why";
-/// What to do where routes leave something out; the command for one that they do follows.
+/// The fix if no route matches. An example command is appended.
 const ADD_ROUTE: &str = "add a catch-all route with `vigilmon route add NAME --to CHANNEL`, or \
     assign a channel directly with ";
 
-/// A monitor or heartbeat, as far as it matters who hears of it.
+/// The attributes of a monitor or heartbeat that affect routing.
 #[derive(Clone, Copy, Debug)]
 pub struct Watched<'a> {
-    /// Its id.
     pub id: MonitorId,
-    /// The command that changes it: `monitor` or `heartbeat`.
+    /// The CLI subcommand: `monitor` or `heartbeat`.
     pub command: &'static str,
-    /// Its name.
     pub name: &'a Name,
-    /// How bad it is when it is down.
     pub severity: Severity,
-    /// Its labels.
     pub labels: &'a BTreeMap<String, String>,
-    /// Its own channels.
+    /// The directly assigned channels.
     pub notify: &'a [ChannelId],
-    /// Whether it is paused: then it cannot fail.
+    /// Paused monitors cannot fail, so they are ignored.
     pub paused: bool,
 }
 
@@ -83,27 +77,25 @@ impl<'a> From<&'a Heartbeat> for Watched<'a> {
     }
 }
 
-/// Those that nobody hears of, and what to do about it.
+/// Unrouted monitors and heartbeats, with a fix.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Unheard {
-    /// Their names, sorted.
+    /// Sorted.
     pub names: Vec<Name>,
-    /// The remedy, one line.
+    /// One line.
     pub remedy: String,
 }
 
-/// All that nobody hears of.
+/// Finds all unrouted monitors and heartbeats.
 pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unheard {
     let found = without_audience(watched, routing);
     of(found.into_values(), routing)
 }
 
-/// Those that nobody hears of any more since a change: they are unheard of after it and were not
-/// before, or did not exist. `before` and `after` are what there was and is, each with its routing.
+/// Finds the monitors and heartbeats that a change leaves newly unrouted, including new ones.
 ///
-/// Nothing is said while a project has no channel: it is only being set up, and whoever adds the
-/// first monitors need not read that at every command. With the first channel everything counts that
-/// is left out: from then on people rely on being told.
+/// Reports nothing while a project has no channels, to avoid a warning on every command during
+/// setup. Adding the first channel reports all unrouted ones, because users then rely on alerts.
 pub fn silenced<'a, 'b>(
     before: (impl IntoIterator<Item = Watched<'a>>, &Routing),
     after: (impl IntoIterator<Item = Watched<'b>>, &Routing),
@@ -122,7 +114,7 @@ pub fn silenced<'a, 'b>(
 
 fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unheard {
     let mut found: Vec<Watched<'a>> = found.collect();
-    found.sort_by_key(|one| one.name);
+    found.sort_by_key(|monitor| monitor.name);
     let mut channels = routing.channels.values();
     let remedy = match found.first() {
         None => String::new(),
@@ -130,14 +122,14 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unhear
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_OFF.to_owned(),
         Some(first) => format!("{ADD_ROUTE}{}", name_channel(first)),
     };
-    let names = found.iter().map(|one| one.name.clone()).collect();
+    let names = found.iter().map(|monitor| monitor.name.clone()).collect();
     Unheard { names, remedy }
 }
 
-/// The command that names a channel, to be copied into a shell.
-fn name_channel(one: &Watched<'_>) -> String {
-    let (command, name) = (one.command, one.name);
-    // Names have no quotes.
+/// The shell command that assigns a channel directly.
+fn name_channel(monitor: &Watched<'_>) -> String {
+    let (command, name) = (monitor.command, monitor.name);
+    // Names cannot contain quotes.
     let quote = if name.as_str().contains(' ') { "'" } else { "" };
     format!("`vigilmon {command} edit {quote}{name}{quote} --notify CHANNEL`")
 }
@@ -146,25 +138,25 @@ fn without_audience<'a>(
     watched: impl IntoIterator<Item = Watched<'a>>,
     routing: &Routing,
 ) -> BTreeMap<MonitorId, Watched<'a>> {
-    let mut audience = Audience::of(routing);
-    let alarming = watched.into_iter().filter(|one| !one.paused);
-    alarming
-        .filter(|one| !audience.hears_of(one))
-        .map(|one| (one.id, one))
+    let mut cache = Audience::of(routing);
+    let active = watched.into_iter().filter(|monitor| !monitor.paused);
+    active
+        .filter(|monitor| !cache.hears_of(monitor))
+        .map(|monitor| (monitor.id, monitor))
         .collect()
 }
 
-/// Who hears, with what was found out already.
+/// Determines whether monitors are routed, and caches the results.
 struct Audience<'a> {
     routing: &'a Routing,
-    /// The labels that routes ask for, numbered.
+    /// An index for each label that a route requires.
     labels: HashMap<(&'a str, Cow<'a, str>), usize>,
-    /// Which routes name a monitor, by its name.
+    /// The indexes of the routes that list each monitor name.
     named: HashMap<&'a str, Vec<usize>>,
     known: HashMap<Alike, bool>,
 }
 
-/// All that routes can tell monitors apart by.
+/// The cache key: every attribute by which routing can distinguish monitors.
 #[derive(Eq, Hash, PartialEq)]
 struct Alike {
     severity: Severity,
@@ -195,47 +187,46 @@ impl<'a> Audience<'a> {
         }
     }
 
-    fn hears_of(&mut self, one: &Watched<'_>) -> bool {
+    fn hears_of(&mut self, monitor: &Watched<'_>) -> bool {
         let number = |(key, value): (&String, &String)| {
             let number = self.labels.get(&(key.as_str(), composed(value)));
             number.copied()
         };
-        let alike = Alike {
-            severity: one.severity,
-            labels: one.labels.iter().filter_map(number).collect(),
+        let cache_key = Alike {
+            severity: monitor.severity,
+            labels: monitor.labels.iter().filter_map(number).collect(),
             named: self
                 .named
-                .get(one.name.as_str())
+                .get(monitor.name.as_str())
                 .cloned()
                 .unwrap_or_default(),
-            notify: one.notify.to_vec(),
+            notify: monitor.notify.to_vec(),
         };
         let routing = self.routing;
-        let known = self.known.entry(alike);
-        *known.or_insert_with(|| is_heard_of(one, routing))
+        let known = self.known.entry(cache_key);
+        *known.or_insert_with(|| is_heard_of(monitor, routing))
     }
 }
 
-fn is_heard_of(one: &Watched<'_>, routing: &Routing) -> bool {
+fn is_heard_of(monitor: &Watched<'_>, routing: &Routing) -> bool {
     let case = Case {
-        severity: one.severity,
+        severity: monitor.severity,
         scope: Scope::Global,
         about: About::Monitor {
-            name: one.name.as_str(),
-            labels: one.labels,
+            name: monitor.name.as_str(),
+            labels: monitor.labels,
         },
         warning: None,
     };
-    let mut at_once = picks(&case, one.notify, routing).into_iter();
-    let is_told = at_once.any(|(channel, picker)| {
+    let mut immediate = picks(&case, monitor.notify, routing).into_iter();
+    let is_notified = immediate.any(|(channel, picker)| {
         asks_for(picker.events(), event::OPENED) && reaches_somebody(channel, routing)
     });
     let mut later = steps::wanted(&case, routing, |_| false).into_keys();
-    is_told || later.any(|channel| reaches_somebody(channel, routing))
+    is_notified || later.any(|channel| reaches_somebody(channel, routing))
 }
 
-/// Whether a message to a channel gets anywhere: what one that is switched off does not send goes to
-/// its fallback.
+/// Whether the channel or its fallback is enabled.
 fn reaches_somebody(channel: ChannelId, routing: &Routing) -> bool {
     let is_on = |id| {
         let channel = routing.channels.get(&id);
@@ -293,8 +284,8 @@ mod tests {
         unheard.names.iter().map(Name::as_str).collect()
     }
 
-    fn is_unheard(one: &One, routing: &Routing) -> bool {
-        !unheard([one.watched()], routing).names.is_empty()
+    fn is_unheard(monitor: &One, routing: &Routing) -> bool {
+        !unheard([monitor.watched()], routing).names.is_empty()
     }
 
     fn of_team(mut route: Route, team: &str) -> Route {
@@ -453,9 +444,9 @@ mod tests {
         by_name.monitors = all.iter().skip(9_000).map(|one| one.name.clone()).collect();
         routes.push(by_name);
         let routing = routing(&[1], routes);
-        let mut audience = Audience::of(&routing);
-        let heard = all.iter().filter(|one| audience.hears_of(&one.watched()));
+        let mut cache = Audience::of(&routing);
+        let heard = all.iter().filter(|one| cache.hears_of(&one.watched()));
         assert_eq!(heard.count(), 4_900 + 510);
-        assert_eq!(audience.known.len(), 2 * 50);
+        assert_eq!(cache.known.len(), 2 * 50);
     }
 }

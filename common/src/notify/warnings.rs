@@ -1,12 +1,12 @@
-//! Who is told of a warning, decided in the commit that remembers it.
+//! Creates the outbox entries for a warning, in the commit that records it.
 //!
-//! # The rules
-//! - Routes take warnings by their `event` list: without one, all. A warning counts as global, and its
-//!   severity is its own. The monitor's `notify`, and where nothing picks every channel, get them too.
+//! # Rules
+//! - Routes match warnings by their `event` list, and an empty list matches all. A warning counts
+//!   as global and has its own severity. The monitor's `notify` and default routing also apply.
 //! - An expiry warning that matches no route goes to the channels of the monitor's outages.
-//! - Whoever was told that answers are slow is told that they are fast again, whatever routes say by
-//!   then, and nobody else is.
-//! - Steps know nothing of warnings: nobody has to acknowledge them.
+//! - The end of a latency warning goes to exactly the channels that received it, regardless of the
+//!   current routes.
+//! - Warnings need no acknowledgment, so they do not escalate.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,8 +26,8 @@ use crate::notify::silenced::{later, release, withdraw};
 use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
-/// The rows that a warning makes. `notify` is the monitor's own list, `ids` gives each row its number,
-/// growing.
+/// Creates the outbox entries for a warning. `notify` is the monitor's own list, and `ids`
+/// allocates increasing entry IDs.
 pub fn plan(
     warning: &Warning,
     notify: &[ChannelId],
@@ -95,7 +95,7 @@ pub(super) fn outage_routes<'a>(
     routes
 }
 
-/// The monitor that a warning's row is about.
+/// The monitor that a warning's outbox entry is about.
 #[must_use]
 pub fn monitor_of(row: &Row) -> Option<MonitorId> {
     Body::from_json(&row.body)
@@ -107,7 +107,7 @@ pub fn monitor_of(row: &Row) -> Option<MonitorId> {
         .ok()
 }
 
-/// Decides on a held warning; the state of its monitor notes who is told.
+/// Cancels, holds or releases a held warning, and records a notified channel in `state`.
 #[must_use]
 pub fn fire(
     row: Row,
@@ -143,7 +143,7 @@ pub fn fire(
     let silence_of = |channel| silenced(&case, Some(channel), routing, now);
     match silence_of(row.channel) {
         Some(by) => Reason::Silence(by).hold(row, now),
-        // An incident says more than slow answers.
+        // An open incident takes precedence over a latency warning.
         None if expires_at.is_none() && state.incident().is_some() => {
             later(row, now + Duration::from_mins(5))
         }
@@ -168,15 +168,15 @@ fn case(warning: &Warning) -> Case<'_> {
 }
 
 fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
-    let word = warning.about.route_word();
+    let event_name = warning.about.route_word();
     let case = case(warning);
     let picks = picks(&case, notify, routing).into_iter();
-    let asking = picks.filter(|(_, picker)| asks_for(picker.events(), word));
-    asking.map(|(channel, _)| channel).collect()
+    let subscribed = picks.filter(|(_, picker)| asks_for(picker.events(), event_name));
+    subscribed.map(|(channel, _)| channel).collect()
 }
 
 impl WarningAbout {
-    /// Its word in the `event` list of a route.
+    /// The name in a route's `event` list.
     #[must_use]
     pub const fn route_word(&self) -> &'static str {
         match self {
@@ -241,7 +241,7 @@ mod tests {
 
     fn asking(n: u8, to: &[u8], events: &[&str]) -> Route {
         let mut route = route(n, to);
-        route.events = events.iter().map(|word| (*word).to_owned()).collect();
+        route.events = events.iter().map(|event_name| (*event_name).to_owned()).collect();
         route
     }
 

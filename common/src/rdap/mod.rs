@@ -23,7 +23,6 @@ const QUOTE_MAX: usize = 120;
 /// The final HTTP response to a request, after redirects.
 #[derive(Clone, Copy, Debug)]
 pub struct Response<'a> {
-    /// The status code.
     pub status: u16,
     /// The value of the `Retry-After` header.
     pub retry_after: Option<&'a str>,

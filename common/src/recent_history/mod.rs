@@ -51,7 +51,6 @@ impl SegmentState {
 /// Why the checks of one region failed or were degraded.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cause {
-    /// The region.
     pub region: Region,
     /// `None` if the segment has too many different reasons.
     pub reason: Option<Arc<str>>,
@@ -60,7 +59,6 @@ pub struct Cause {
 /// One check interval of a history.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Segment {
-    /// The interval.
     pub span: Span,
     /// The worst state in the interval.
     pub state: SegmentState,
@@ -137,7 +135,7 @@ struct Slot {
     micros: u32,
 }
 
-/// See the module.
+/// The last segments of one monitor, and its current state.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RecentHistory {
     interval: Duration,

@@ -1,10 +1,10 @@
-//! Response times: what is kept of results once they are gone, and in which points a span is shown.
+//! Response time summaries, which outlive the raw results, and the resolution of charts.
 //!
-//! A [`Summary`] stands for all results of a region in a span of time. Two of them merge into that of
-//! both spans, so hours make days. Summaries are always made of all results of their hour: results
-//! come late and twice, and a sum that was added to could not be put right.
+//! A [`Summary`] aggregates one region's results over a period. Summaries can be merged, for
+//! example from hours into days. An hour is always computed from all its results and never
+//! incrementally, because results can arrive late or twice.
 //!
-//! This module stores nothing; the history keeps the summaries of hours.
+//! The history store persists the hourly summaries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,35 +23,30 @@ mod tests;
 pub use sketch::{InvalidSketch, Sketch};
 pub use span::{HOUR, SteppedSpan};
 
-/// What a summary takes of one result.
+/// The fields of a result that a summary needs.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Timing {
-    /// Who checked; with `run` the result's natural key among those of its monitor.
+    /// Together with `run`, the result's natural key within its monitor.
     pub agent: AgentId,
-    /// Which run it was.
     pub run: Run,
-    /// The region of the agent.
     pub region: Region,
-    /// When it started.
     pub started: Time,
-    /// What it saw.
     pub outcome: OutcomeKind,
-    /// From start to end.
+    /// The total duration.
     pub took: Duration,
-    /// Where the time went.
     pub phases: Phases,
 }
 
-/// All results of a region in a span of time.
+/// The aggregated results of one region over a period.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Summary {
     /// Results that were up.
     pub up: u32,
-    /// Results that were up, but slower than they should be.
+    /// Results that were degraded.
     pub degraded: u32,
     /// Results that were down.
     pub down: u32,
-    /// Results that say nothing about the target.
+    /// Results that were inconclusive.
     pub inconclusive: u32,
     /// How long the successful checks took: those that were up or degraded.
     pub took: Sketch,
@@ -67,16 +62,16 @@ pub struct Summary {
     pub transfer: PhaseSum,
 }
 
-/// How long a phase took in several checks.
+/// The total duration of one phase across checks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct PhaseSum {
     /// Checks that had this phase.
     pub checks: u32,
-    /// What it took in all of them together, in microseconds.
+    /// The sum of the durations, in microseconds.
     pub micros: u64,
 }
 
-/// Summaries by region and begin.
+/// Summaries by region and start time.
 pub type Points = BTreeMap<(Region, Time), Summary>;
 
 impl PhaseSum {
@@ -94,7 +89,7 @@ impl PhaseSum {
         self.micros = self.micros.saturating_add(other.micros);
     }
 
-    /// What it took on average.
+    /// `None` if no check had this phase.
     #[must_use]
     pub fn mean(self) -> Option<Duration> {
         let mean = self.micros.checked_div(u64::from(self.checks));
@@ -136,19 +131,19 @@ impl Summary {
         self.transfer.merge(other.transfer);
     }
 
-    /// The time that half of the successful checks took at most.
+    /// The median duration of successful checks.
     #[must_use]
     pub fn median(&self) -> Option<Duration> {
         self.took.percentile(50)
     }
 
-    /// The time that 95 of 100 successful checks took at most.
+    /// The 95th percentile of the duration of successful checks.
     #[must_use]
     pub fn p95(&self) -> Option<Duration> {
         self.took.percentile(95)
     }
 
-    /// What each phase took on average.
+    /// The mean duration of each phase.
     #[must_use]
     pub fn phases(&self) -> Phases {
         Phases {
@@ -161,22 +156,23 @@ impl Summary {
     }
 }
 
-/// Adds a monitor's results to points of this length, each natural key once: the earliest start of it.
-/// The results must be all of each point, or a repeated one in the next call counts again.
+/// Aggregates a monitor's results into points of length `step`. Of results with the same natural
+/// key, only the earliest counts. Pass all results of a point together, because duplicates are not
+/// detected across calls.
 pub fn summarise(mut results: Vec<Timing>, step: Duration, points: &mut Points) {
-    results.sort_by_key(|one| (one.agent, one.run, one.started));
-    results.dedup_by_key(|one| (one.agent, one.run));
-    let begin = |one: &Timing| one.started.floor(step);
-    for same in results.chunk_by(|a, b| begin(a) == begin(b) && a.region == b.region) {
-        let point = (same[0].region.clone(), begin(&same[0]));
+    results.sort_by_key(|timing| (timing.agent, timing.run, timing.started));
+    results.dedup_by_key(|timing| (timing.agent, timing.run));
+    let begin = |timing: &Timing| timing.started.floor(step);
+    for group in results.chunk_by(|a, b| begin(a) == begin(b) && a.region == b.region) {
+        let point = (group[0].region.clone(), begin(&group[0]));
         let summary = points.entry(point).or_default();
-        for one in same {
-            summary.add(one.outcome, one.took, &one.phases);
+        for timing in group {
+            summary.add(timing.outcome, timing.took, &timing.phases);
         }
     }
 }
 
-/// Whole microseconds: as fine as agents report.
+/// Truncates to microseconds, the precision that agents report.
 fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }

@@ -1,36 +1,36 @@
-//! How durations are spread, in buckets whose width grows with the duration.
+//! A mergeable histogram of durations with logarithmic buckets.
 //!
-//! This is a DDSketch (Masson, Rim and Lee, 2019) with linearly interpolated buckets: 32 for each power
-//! of two. A percentile is off by 1/64 of itself at most, however many sketches were merged. It is
-//! written here because the usual library keeps a kilobyte for each sketch and does not show its buckets,
-//! while an hour of checks has some thirty of them that are stored in a byte each.
+//! This is a DDSketch (Masson, Rim and Lee, 2019) with 32 linearly interpolated buckets per power
+//! of two. The relative error of a percentile is at most 1/64, even after merging. The usual
+//! library needs a kilobyte per sketch and does not expose its buckets, whereas an hour of checks
+//! has about 30 buckets that are stored in a byte each.
 
 use std::time::Duration;
 
 use super::micros;
 
-/// Each power of two has two to the power of this many buckets.
+/// Each power of two has `2^BITS` buckets.
 const BITS: u32 = 5;
 /// The bucket of the longest duration.
 const LAST: u16 = ((u64::BITS - BITS) << BITS) as u16 + (1 << BITS) - 1;
 
-/// See the module.
+/// A sparse histogram for estimating percentiles.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Sketch {
-    /// Buckets that are not empty, in ascending order, and how many durations each has.
+    /// The index and count of each non-empty bucket, in ascending order.
     buckets: Vec<(u16, u32)>,
 }
 
-/// Buckets that no sketch has: out of order, empty, or beyond the longest duration.
+/// A bucket is out of order, empty or out of range.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("invalid sketch bucket: {0}")]
 pub struct InvalidSketch(pub u16);
 
 impl Sketch {
-    /// Of its buckets, as [`Self::buckets`] gives them.
+    /// Restores a sketch from the output of [`Self::buckets`].
     ///
     /// # Errors
-    /// They are no buckets of a sketch.
+    /// A bucket is invalid.
     pub fn new(buckets: Vec<(u16, u32)>) -> Result<Self, InvalidSketch> {
         let mut next = 0;
         for &(bucket, count) in &buckets {
@@ -42,7 +42,7 @@ impl Sketch {
         Ok(Self { buckets })
     }
 
-    /// The buckets that are not empty, in ascending order, and how many durations each has.
+    /// The index and count of each non-empty bucket, in ascending order.
     #[must_use]
     pub fn buckets(&self) -> &[(u16, u32)] {
         &self.buckets
@@ -67,7 +67,7 @@ impl Sketch {
         }
     }
 
-    /// How many durations there are.
+    /// The number of samples.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.buckets
@@ -76,7 +76,7 @@ impl Sketch {
             .sum()
     }
 
-    /// The shortest duration that so many of a hundred do not exceed; `None` without any.
+    /// The nearest-rank percentile, or `None` if the sketch is empty.
     #[must_use]
     pub fn percentile(&self, percent: u64) -> Option<Duration> {
         let rank = (self.count() * percent).div_ceil(100).max(1);
@@ -89,7 +89,7 @@ impl Sketch {
     }
 }
 
-/// The bucket of a duration in microseconds; below 64 each has its own.
+/// The bucket index of a duration. Values below 64 µs are exact.
 fn bucket_of(micros: u64) -> u16 {
     let shift = micros.max(1).ilog2().saturating_sub(BITS);
     let bucket = (u64::from(shift) << BITS) + (micros >> shift);

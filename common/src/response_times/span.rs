@@ -1,38 +1,40 @@
-//! In how many points a span of response times is shown, and what these are made of.
+//! Chooses the resolution of a response time chart, and whether its points come from raw results or
+//! hourly summaries.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// The length of what is summarised for good.
+/// The period of a stored summary.
 pub const HOUR: Duration = Duration::from_hours(1);
 
 const DAY: Duration = Duration::from_hours(24);
-/// The points of a day whose results are there.
+/// The step for spans of up to a day whose raw results still exist.
 const FINE: Duration = Duration::from_mins(15);
-/// About how many points are shown; a finer line would not be read.
+/// The approximate maximum number of points that a chart can show legibly.
 const POINTS: u32 = 100;
-/// Steps that are made of hours, and that days are made of.
+/// Multiples of an hour that divide a day.
 const STEPS: [Duration; 4] = [HOUR, Duration::from_hours(2), Duration::from_hours(8), DAY];
-/// Younger results are certainly there; they are kept for a day more.
+/// Raw results up to this age are guaranteed to exist. Their retention is one day longer.
 const RESULTS_THERE: Duration = Duration::from_hours(6 * 24);
 
-/// A span of time in points of equal length.
+/// A time range divided into points of equal length.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct SteppedSpan {
-    /// The begin of the first point.
+    /// The start of the first point.
     pub from: Time,
-    /// The end of the last one.
+    /// The end of the last point.
     pub to: Time,
-    /// The length of a point; all begin at a multiple of it, in UTC.
+    /// The length of a point. Points are aligned to multiples of it in UTC.
     pub step: Duration,
-    /// From here on points are made of results, before it of the summaries of hours.
+    /// Points from this time on use raw results. Earlier ones use hourly summaries.
     pub results_from: Time,
 }
 
 impl SteppedSpan {
-    /// Chooses the points of `from..to`. The last 24 hours come from results, since summaries are made
-    /// later; a day at most comes from them alone, so that it can have finer points than hours.
+    /// Chooses the points of `from..to`. The last 24 hours use raw results, because summaries lag
+    /// behind. A recent span of up to a day uses only raw results, which allows steps below an
+    /// hour.
     #[must_use]
     pub fn new(from: Time, to: Time, now: Time) -> Self {
         let length = to.since(from);
@@ -55,7 +57,7 @@ impl SteppedSpan {
         }
     }
 
-    /// The points of the time until now, with none at its begin that is only a part of one.
+    /// The last `length` before `now`, without a partial first point.
     #[must_use]
     pub fn last(length: Duration, now: Time) -> Self {
         let span = Self::new(now - length, now, now);
@@ -70,7 +72,7 @@ impl SteppedSpan {
         }
     }
 
-    /// The begins of all points.
+    /// The start time of each point.
     pub fn points(self) -> impl Iterator<Item = Time> {
         let later = move |at: &Time| Some(*at + self.step);
         std::iter::successors(Some(self.from), later).take_while(move |at| *at < self.to)

@@ -16,20 +16,20 @@ use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::result::Run;
 
-/// An ask under way.
+/// The state of an active on-demand check request.
 #[derive(Debug)]
 pub(super) struct AskState {
     ask: Ask,
-    /// The run that is armed, waits or is under way.
+    /// The index of the run that is scheduled, waiting or running.
     n: u32,
-    /// Its time.
+    /// The monotonic time at which that run is due.
     due: Duration,
-    /// It is due and waits.
+    /// Whether the run is due and waiting for a permit.
     waiting: bool,
     pub(super) stamp: u32,
 }
 
-/// What an ask is about, as it stands when a run is due.
+/// The target of a request, resolved when a run is due.
 struct Subject {
     monitor: MonitorId,
     project: u32,
@@ -38,16 +38,16 @@ struct Subject {
 }
 
 impl AskState {
-    fn due_run(&self, subject: Subject, lateness: Duration) -> DueRun {
+    fn due_run(&self, target: Subject, lateness: Duration) -> DueRun {
         DueRun {
-            monitor: subject.monitor,
-            meaning: subject.meaning,
+            monitor: target.monitor,
+            meaning: target.meaning,
             run: Run::Asked {
                 nonce: self.ask.nonce,
                 n: self.n,
             },
-            timeout: self.ask.timeout.unwrap_or(subject.check.timeout),
-            check: subject.check,
+            timeout: self.ask.timeout.unwrap_or(target.check.timeout),
+            check: target.check,
             lateness,
             answer_only: self.ask.answer_only,
         }
@@ -55,28 +55,28 @@ impl AskState {
 }
 
 impl Scheduler {
-    pub(super) fn ask(&mut self, ask: Ask, now: Now, effects: &mut Vec<Effect>) {
-        let refusal = match &ask.target {
+    pub(super) fn ask(&mut self, request: Ask, now: Now, effects: &mut Vec<Effect>) {
+        let rejection = match &request.target {
             Target::Assigned(monitor) if self.assigned.find(*monitor).is_none() => {
                 Some(Refusal::NotAssigned)
             }
-            Target::Assigned(_) | Target::Inline(_) => self.no_room_for(&ask),
+            Target::Assigned(_) | Target::Inline(_) => self.no_room_for(&request),
         };
-        if let Some(refusal) = refusal {
+        if let Some(rejection) = rejection {
             effects.push(Effect::Refused {
-                nonce: ask.nonce,
-                answer_only: ask.answer_only,
-                refusal,
+                nonce: request.nonce,
+                answer_only: request.answer_only,
+                refusal: rejection,
             });
             return;
         }
-        if ask.count == 0 || !self.nonces.insert(key(&ask)) {
+        if request.count == 0 || !self.nonces.insert(key(&request)) {
             return;
         }
         let index = self.stamp();
-        let due = now.monotonic + ask.delay;
+        let due = now.monotonic + request.delay;
         let state = AskState {
-            ask,
+            ask: request,
             n: 0,
             due,
             waiting: false,
@@ -86,18 +86,18 @@ impl Scheduler {
         self.arm_ask(index, due);
     }
 
-    fn no_room_for(&self, ask: &Ask) -> Option<Refusal> {
-        let limit = match ask.target {
+    fn no_room_for(&self, request: &Ask) -> Option<Refusal> {
+        let limit = match request.target {
             Target::Assigned(_) => ASKS_PER_MONITOR,
             Target::Inline(_) => ASKS_MAX,
         };
-        let (monitor, nonce) = key(ask);
-        let of_monitor = self.nonces.range((monitor, 0)..=(monitor, u64::MAX));
-        let others = of_monitor.filter(|(_, other)| *other != nonce);
+        let (monitor, nonce) = key(request);
+        let monitor_requests = self.nonces.range((monitor, 0)..=(monitor, u64::MAX));
+        let others = monitor_requests.filter(|(_, other)| *other != nonce);
         (others.count() >= limit).then_some(Refusal::TooMany)
     }
 
-    /// What an ask is about, as it stands now; `None` when that is no longer assigned.
+    /// Returns `None` if the monitor is no longer assigned.
     fn subject(&self, index: u32) -> Option<Subject> {
         match &self.asks.get(&index)?.ask.target {
             Target::Assigned(monitor) => {
@@ -118,64 +118,64 @@ impl Scheduler {
         }
     }
 
-    /// A run asked for is due, or its patience has ended.
-    pub(super) fn ask_due(&mut self, what: Ref, now: Now, effects: &mut Vec<Effect>) {
-        let Some(subject) = self.subject(what.index) else {
-            self.drop_ask(what.index);
+    /// Handles a request's timer: a run is due, or has waited too long for a permit.
+    pub(super) fn ask_due(&mut self, run_ref: Ref, now: Now, effects: &mut Vec<Effect>) {
+        let Some(target) = self.subject(run_ref.index) else {
+            self.drop_ask(run_ref.index);
             return;
         };
-        let Some(state) = self.asks.get_mut(&what.index) else {
+        let Some(state) = self.asks.get_mut(&run_ref.index) else {
             return;
         };
-        if state.stamp != what.stamp {
+        if state.stamp != run_ref.stamp {
             return;
         }
         if state.waiting {
             let lateness = now.monotonic.saturating_sub(state.due);
-            effects.push(Effect::Overloaded(state.due_run(subject, lateness)));
+            effects.push(Effect::Overloaded(state.due_run(target, lateness)));
             self.load.skipped += 1;
-            self.next_of_ask(what.index, now.monotonic);
+            self.next_of_ask(run_ref.index, now.monotonic);
             return;
         }
         let permit = Permit {
-            destination: destination(subject.project, &subject.check),
+            destination: destination(target.project, &target.check),
             class: match state.ask.answer_only {
                 true => Class::Manual,
                 false => Class::Confirmation,
             },
         };
         if self.concurrency.is_free(permit) {
-            self.start_asked(what, permit, now, effects);
+            self.start_asked(run_ref, permit, now, effects);
             return;
         }
         state.waiting = true;
         self.load.waiting += 1;
-        let patience = state.ask.timeout.unwrap_or(subject.check.timeout);
-        self.timers.push(state.due + patience, what);
+        let max_wait = state.ask.timeout.unwrap_or(target.check.timeout);
+        self.timers.push(state.due + max_wait, run_ref);
         // A region's first failure adds a vote, so it goes before a repeated one.
-        let entry = self.assigned.find_mut(subject.monitor);
+        let entry = self.assigned.find_mut(target.monitor);
         let seniority = match entry.is_some_and(|entry| entry.failures > 0) {
-            true => state.due + subject.check.timeout,
+            true => state.due + target.check.timeout,
             false => state.due,
         };
-        self.concurrency.wait(permit, what, seniority);
+        self.concurrency.wait(permit, run_ref, seniority);
     }
 
     /// Starts an on-demand check whose permit is free.
     pub(super) fn start_asked(
         &mut self,
-        what: Ref,
+        run_ref: Ref,
         permit: Permit,
         now: Now,
         effects: &mut Vec<Effect>,
     ) {
-        let subject = self.subject(what.index);
-        let stamp = self.stamp();
-        let Some(state) = self.asks.get_mut(&what.index) else {
+        let target = self.subject(run_ref.index);
+        let generation = self.stamp();
+        let Some(state) = self.asks.get_mut(&run_ref.index) else {
             return;
         };
-        let Some(subject) = subject else {
-            self.drop_ask(what.index);
+        let Some(target) = target else {
+            self.drop_ask(run_ref.index);
             return;
         };
         if state.waiting {
@@ -183,23 +183,23 @@ impl Scheduler {
             self.load.waiting = self.load.waiting.saturating_sub(1);
         }
         let lateness = now.monotonic.saturating_sub(state.due);
-        // Neither armed nor waiting until it has ended; spacing counts from its start.
-        state.stamp = stamp;
+        // The new generation cancels pending timers. The spacing counts from this start.
+        state.stamp = generation;
         state.due = now.monotonic;
         self.concurrency.take(permit);
-        if let Some(entry) = self.assigned.find_mut(subject.monitor)
+        if let Some(entry) = self.assigned.find_mut(target.monitor)
             && permit.class == Class::Confirmation
         {
             entry.last_started = now.monotonic;
         }
         let ticket = Ticket {
-            of: what,
-            born: what.index,
-            monitor: subject.monitor,
+            of: run_ref,
+            born: run_ref.index,
+            monitor: target.monitor,
             permit,
             ending: None,
         };
-        effects.push(Effect::Start(state.due_run(subject, lateness), ticket));
+        effects.push(Effect::Start(state.due_run(target, lateness), ticket));
         self.load.started += 1;
         self.load.lateness_max = self.load.lateness_max.max(lateness);
     }
@@ -208,7 +208,7 @@ impl Scheduler {
         self.next_of_ask(ticket.of.index, now.monotonic);
     }
 
-    /// Goes on to the next run of an ask, if there is one.
+    /// Schedules the next run of a request, or removes the request after its last run.
     fn next_of_ask(&mut self, index: u32, now: Duration) {
         let Some(state) = self.asks.get_mut(&index) else {
             return;
@@ -227,16 +227,16 @@ impl Scheduler {
     }
 
     fn arm_ask(&mut self, index: u32, due: Duration) {
-        let stamp = self.stamp();
+        let generation = self.stamp();
         if let Some(state) = self.asks.get_mut(&index) {
-            state.stamp = stamp;
+            state.stamp = generation;
             state.due = due;
-            let what = Ref {
+            let run_ref = Ref {
                 index,
-                stamp,
+                stamp: generation,
                 asked: true,
             };
-            self.timers.push(due, what);
+            self.timers.push(due, run_ref);
         }
     }
 
@@ -249,9 +249,9 @@ impl Scheduler {
 }
 
 /// Identifies a request, which may be sent twice.
-const fn key(ask: &Ask) -> (MonitorId, u64) {
-    match ask.target {
-        Target::Assigned(monitor) => (monitor, ask.nonce),
-        Target::Inline(_) => (NO_MONITOR, ask.nonce),
+const fn key(request: &Ask) -> (MonitorId, u64) {
+    match request.target {
+        Target::Assigned(monitor) => (monitor, request.nonce),
+        Target::Inline(_) => (NO_MONITOR, request.nonce),
     }
 }

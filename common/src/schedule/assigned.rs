@@ -1,4 +1,4 @@
-//! The monitors assigned to this agent, and where each stands in the schedule.
+//! The monitors assigned to this agent, and their scheduling state.
 
 use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
@@ -16,7 +16,7 @@ use crate::identity;
 use crate::result::Run;
 use crate::time::Time;
 
-/// The most concurrent planned runs of one monitor: a slot and a first check.
+/// The maximum number of concurrent scheduled runs of a monitor: a slot and a first check.
 const PLANNED_MAX: u8 = 2;
 /// After this many consecutive failures, a failure is confirmed and the monitor yields to others.
 const CONFIRMED_FAILURES: u8 = 2;
@@ -27,23 +27,23 @@ pub(super) struct Entry {
     pub(super) assignment: Assignment,
     pub(super) grid: Grid,
     pub(super) destination: Destination,
-    /// Told from others that had its place before.
+    /// The generation at creation. Distinguishes entries that reuse an index.
     pub(super) born: u32,
-    /// The state that is armed or waits; references with another are stale.
+    /// References with a different generation are stale.
     pub(super) stamp: u32,
-    /// The slot that is armed or waits, by the wall clock.
+    /// The wall-clock time of the next run.
     pub(super) slot: Time,
-    /// Its time, by the monotonic clock.
+    /// The monotonic time of the next run.
     pub(super) due: Duration,
-    /// It is a first run, outside the grid.
+    /// Whether the next run is a first check, outside the grid.
     pub(super) first: bool,
     /// The previous run was a first check, which this run may overlap.
     pub(super) follows_first: bool,
-    /// It is due and waits.
+    /// Whether the next run is due but has not started.
     pub(super) waiting: bool,
-    /// It waits for the monitor's own former run, not for a permit.
+    /// Whether it is waiting for the monitor's previous run rather than for a permit.
     pub(super) blocked: bool,
-    /// Planned runs under way.
+    /// The number of scheduled runs in progress.
     pub(super) running: u8,
     /// Consecutive checks that did not pass.
     pub(super) failures: u8,
@@ -75,7 +75,7 @@ impl Entry {
         self.running == 0 || ((self.first || self.follows_first) && self.running < PLANNED_MAX)
     }
 
-    /// How long a due run waits before it ends as overload.
+    /// How long a due run may wait before it is reported as overloaded.
     pub(super) fn patience(&self) -> Duration {
         if self.first {
             self.grid.interval()
@@ -97,7 +97,7 @@ impl Entry {
     }
 }
 
-/// The monitors by place and by id.
+/// A slab of entries, accessible by index and by monitor ID.
 #[derive(Debug, Default)]
 pub(super) struct AssignedMonitors {
     entries: Vec<Option<Entry>>,
@@ -127,15 +127,15 @@ impl AssignedMonitors {
         self.entries.get_mut(index as usize)?.as_mut()
     }
 
-    pub(super) fn is_live(&self, what: Ref) -> bool {
-        self.get(what.index)
-            .is_some_and(|entry| entry.stamp == what.stamp)
+    pub(super) fn is_live(&self, run_ref: Ref) -> bool {
+        self.get(run_ref.index)
+            .is_some_and(|entry| entry.stamp == run_ref.stamp)
     }
 
-    /// The entry that a reference means, unless it is stale.
-    pub(super) fn live_mut(&mut self, what: Ref) -> Option<&mut Entry> {
-        self.get_mut(what.index)
-            .filter(|entry| entry.stamp == what.stamp)
+    /// The referenced entry, unless the reference is stale.
+    pub(super) fn live_mut(&mut self, run_ref: Ref) -> Option<&mut Entry> {
+        self.get_mut(run_ref.index)
+            .filter(|entry| entry.stamp == run_ref.stamp)
     }
 
     fn insert(&mut self, entry: Entry) -> u32 {
@@ -160,29 +160,29 @@ impl AssignedMonitors {
 
 impl Scheduler {
     pub(super) fn assign(&mut self, list: Vec<Assignment>, now: Now) {
-        let mut fresh = Vec::new();
+        let mut pending = Vec::new();
         let waiting = OnceCell::new();
         for assignment in list {
             let index = self.upsert(assignment, &waiting, now);
             let entry = index.and_then(|index| Some((index, self.assigned.get(index)?)));
-            fresh.extend(entry.map(|(index, entry)| Fresh {
+            pending.extend(entry.map(|(index, entry)| Fresh {
                 monitor: entry.assignment.monitor,
                 what: entry.reference(index),
                 host: entry.destination.host,
             }));
         }
-        self.advance_distant_slots(&mut fresh, now);
-        self.first.add(fresh);
+        self.advance_distant_slots(&mut pending, now);
+        self.first.add(pending);
     }
 
     /// Schedules a first check for new monitors that would otherwise stay unknown for a long time.
     fn advance_distant_slots(&mut self, batch: &mut [Fresh], now: Now) {
-        let has_long_interval = |fresh: &&mut Fresh| {
-            let entry = self.assigned.get(fresh.what.index);
+        let has_long_interval = |pending: &&mut Fresh| {
+            let entry = self.assigned.get(pending.what.index);
             entry.is_some_and(|entry| entry.grid.interval() > first::LONG_INTERVAL)
         };
-        for (fresh, delay) in first::spread(batch.iter_mut().filter(has_long_interval).collect()) {
-            let (index, due) = (fresh.what.index, now.monotonic + delay);
+        for (pending, delay) in first::spread(batch.iter_mut().filter(has_long_interval).collect()) {
+            let (index, due) = (pending.what.index, now.monotonic + delay);
             if self
                 .assigned
                 .get(index)
@@ -191,7 +191,7 @@ impl Scheduler {
                 self.arm_at(index, now.wall + delay, due, true);
             }
             if let Some(entry) = self.assigned.get(index) {
-                fresh.what = entry.reference(index);
+                pending.what = entry.reference(index);
             }
         }
     }
@@ -208,19 +208,19 @@ impl Scheduler {
 
     pub(super) fn swap(&mut self, list: Vec<Assignment>, now: Now) {
         let kept: HashSet<_> = list.iter().map(|a| a.monitor).collect();
-        let gone: Vec<_> = self
+        let removed: Vec<_> = self
             .assigned
             .places
             .keys()
             .filter(|monitor| !kept.contains(monitor))
             .copied()
             .collect();
-        self.unassign(&gone);
+        self.unassign(&removed);
         self.assign(list, now);
     }
 
-    /// Takes a monitor in and arms its slot; returns its place when it is new or means something
-    /// else than before.
+    /// Inserts or updates a monitor and arms its timer. Returns its index if it needs a first
+    /// check.
     fn upsert(
         &mut self,
         assignment: Assignment,
@@ -232,13 +232,13 @@ impl Scheduler {
         let grid = Grid::new(interval, phase);
         let destination = destination(assignment.project, &assignment.check);
         let Some(&index) = self.assigned.places.get(&assignment.monitor) else {
-            let stamp = self.stamp();
+            let generation = self.stamp();
             let index = self.assigned.insert(Entry {
                 assignment,
                 grid,
                 destination,
-                born: stamp,
-                stamp,
+                born: generation,
+                stamp: generation,
                 slot: now.wall,
                 due: now.monotonic,
                 first: false,
@@ -253,18 +253,18 @@ impl Scheduler {
             return Some(index);
         };
         let entry = self.assigned.get_mut(index)?;
-        let re_meant = entry.assignment.meaning != assignment.meaning;
+        let hash_changed = entry.assignment.meaning != assignment.meaning;
         let moved = entry.grid != grid;
         let same_interval = entry.grid.interval() == interval;
-        // Another slot makes a place in the queue of first checks void.
-        let waits = moved
+        // Rescheduling invalidates the monitor's entry in the first-check queue.
+        let needs_requeue = moved
             && waiting
                 .get_or_init(|| self.first.waiting())
                 .contains(&entry.reference(index));
         entry.assignment = assignment;
         entry.grid = grid;
         entry.destination = destination;
-        if re_meant {
+        if hash_changed {
             entry.failures = 0;
         }
         if moved && (!entry.first || grid.after(now.wall) < entry.slot) {
@@ -276,7 +276,7 @@ impl Scheduler {
                 self.arm(index, next, now);
             }
         }
-        (re_meant || waits).then_some(index)
+        (hash_changed || needs_requeue).then_some(index)
     }
 }
 

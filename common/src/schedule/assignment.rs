@@ -1,7 +1,7 @@
-//! What an agent is told of a monitor: enough to check it, and nothing that it need not know.
+//! The part of a monitor's configuration that an agent needs to check it.
 //!
-//! Names, labels, severity, quorum and routes stay at the coordinator, so an edit of those sends
-//! an agent nothing and moves no phase.
+//! Names, labels, severity, quorum and routes stay on the coordinator, so editing them sends
+//! nothing to agents and does not affect the schedule.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use crate::identity::{self, Place};
 use crate::monitor::{Kind, Meaning, MonitorSpec, missing_capability};
 use crate::name::Region;
 
-/// What one check does, and for how long at most. Shared between an assignment, the runs under
-/// way and the agents of all regions.
+/// The definition of a check. Shared by an assignment, its running checks and the agents of all
+/// regions.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CheckSpec {
-    /// What is done.
+    /// The check type and its settings.
     pub kind: Kind,
-    /// The bound of the whole check, redirects included.
+    /// The timeout of the entire check, including redirects.
     pub timeout: Duration,
     /// Whether only public addresses may be reached, whatever the agent's own policy allows.
     pub public_only: bool,
@@ -33,21 +33,18 @@ impl CheckSpec {
     }
 }
 
-/// One monitor as one agent has to check it.
+/// A monitor as assigned to one agent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Assignment {
-    /// The monitor.
     pub monitor: MonitorId,
-    /// The hash of what it means; results carry it.
+    /// The check hash, which is copied into results.
     pub meaning: Meaning,
-    /// The hash of this assignment as the coordinator counted it into the digest. An agent takes
-    /// it as it came: a newer coordinator may hash what this agent does not know.
+    /// The hash that the coordinator included in the digest. Agents never recompute it, because a
+    /// newer coordinator may hash fields that they do not know.
     pub spec_hash: u64,
-    /// The time between two slots.
     pub interval: Duration,
-    /// Where the agent stands among those that check this monitor.
+    /// The agent's position among those that check this monitor.
     pub place: Place,
-    /// What is done.
     pub check: Arc<CheckSpec>,
     /// A hash of the project, by which an overloaded agent shares its capacity. Zero for `default`.
     #[doc(hidden)]

@@ -1,4 +1,4 @@
-//! What goes into the scheduler, and what comes out.
+//! The scheduler's inputs and effects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,28 +12,28 @@ use crate::outcome::{Outcome, ReasonCode};
 use crate::result::Run;
 use crate::time::Time;
 
-/// What an inline ask calls its monitor.
+/// The placeholder monitor ID of inline checks.
 pub const NO_MONITOR: MonitorId = MonitorId::from_bytes([0; 16]);
 
-/// The time, by both clocks.
+/// The current time on both clocks.
 #[derive(Clone, Copy, Debug)]
 pub struct Now {
-    /// The wall clock, which may be stepped: names slots.
+    /// Identifies slots. May jump.
     pub wall: Time,
-    /// The monotonic clock: drives timers.
+    /// Drives timers.
     pub monotonic: Duration,
 }
 
-/// What happened.
+/// An event for the scheduler.
 #[derive(Debug)]
 pub enum Input {
     /// Monitors that are new or changed.
     Assign(Vec<Assignment>),
-    /// Monitors that are no longer this agent's.
+    /// Monitors that are no longer assigned.
     Unassign(Vec<MonitorId>),
-    /// The whole assignment: what is not in it goes.
+    /// Replaces the entire assignment.
     Swap(Vec<Assignment>),
-    /// Checks are wanted outside the slots.
+    /// An on-demand check request.
     Ask(Ask),
     /// A run that was started has ended.
     Finished(Ticket),
@@ -41,94 +41,85 @@ pub enum Input {
     Tick,
 }
 
-/// A request for checks outside the slots.
+/// An on-demand check request.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// Tells the answers apart.
+    /// Correlates the results with the request.
     pub nonce: u64,
-    /// What to check.
     pub target: Target,
-    /// How many runs.
+    /// The number of runs.
     pub count: u32,
-    /// The least time between two starts.
+    /// The minimum time between two starts.
     pub spacing: Duration,
     /// The time from now to the first start.
     pub delay: Duration,
-    /// The bound of each run, if not the monitor's own.
+    /// Overrides the monitor's timeout for each run.
     pub timeout: Option<Duration>,
-    /// Whether somebody waits for the answers, which are not stored and make no vote.
+    /// Whether the results are only returned to a waiting caller, and neither stored nor counted as
+    /// votes.
     pub answer_only: bool,
 }
 
-/// What an ask is about.
+/// The target of an on-demand check.
 #[derive(Clone, Debug)]
 pub enum Target {
-    /// A monitor of the assignment.
+    /// An assigned monitor.
     Assigned(MonitorId),
-    /// Something that is not stored.
+    /// An ad hoc check without a stored monitor.
     Inline(Arc<CheckSpec>),
 }
 
-/// What must follow.
+/// An action for the scheduler's caller.
 #[derive(Debug)]
 pub enum Effect {
-    /// Start this check; the ticket comes back with [`Input::Finished`].
+    /// Start this check, and return the ticket with [`Input::Finished`].
     Start(DueRun, Ticket),
-    /// This run could not start in time: it ends as overload.
+    /// Report this run as overloaded, because it could not start in time.
     Overloaded(DueRun),
     /// Slots passed while the agent could not check.
     Missed {
-        /// Of which monitor.
         monitor: MonitorId,
-        /// The first of them.
         first: Time,
-        /// The last of them.
         last: Time,
-        /// How many.
         count: u64,
     },
-    /// An ask was refused.
+    /// An on-demand request was rejected.
     Refused {
-        /// Which.
         nonce: u64,
-        /// Whether somebody waits for the answer.
+        /// Whether a caller is waiting for the result.
         answer_only: bool,
-        /// Why.
         refusal: Refusal,
     },
 }
 
-/// Why an ask was refused.
+/// Why an on-demand request was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
-    /// The monitor is not this agent's.
     #[error("the monitor is not assigned to this agent")]
     NotAssigned,
-    /// Too many are under way.
     #[error("too many checks were requested at the same time")]
     TooMany,
 }
 
-/// A run whose time has come.
+/// A check that is due.
 #[derive(Clone, Debug)]
 pub struct DueRun {
-    /// The monitor; [`NO_MONITOR`] for an inline ask.
+    /// [`NO_MONITOR`] for an inline check.
     pub monitor: MonitorId,
-    /// The meaning under which it is made.
+    /// The check hash.
     pub meaning: Meaning,
-    /// Which run.
     pub run: Run,
-    /// What is done.
     pub check: Arc<CheckSpec>,
-    /// The bound of the whole check.
+    /// The timeout of the entire check.
     pub timeout: Duration,
-    /// How late it is after its time.
+    /// The time since the run became due.
     pub lateness: Duration,
-    /// Whether somebody waits for the answer, which is not stored and makes no vote.
+    /// Whether the result is only returned to a waiting caller, and neither stored nor counted as a
+    /// vote.
     pub answer_only: bool,
 }
 
-/// Stands for the permit of a run under way.
+/// Represents the concurrency permit of a running check.
 #[derive(Debug)]
 #[must_use = "a run whose ticket is lost holds its permit for ever"]
 pub struct Ticket {
@@ -163,10 +154,10 @@ impl Ticket {
     }
 }
 
-/// How the scheduler fares; counters since it was last asked.
+/// Scheduler statistics. The counters cover the time since they were last read.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Load {
-    /// Checks under way.
+    /// Checks in progress.
     pub running: u32,
     /// Checks that wait for a permit.
     pub waiting: u32,
@@ -174,6 +165,6 @@ pub struct Load {
     pub started: u64,
     /// Slots missed and runs that could not start in time.
     pub skipped: u64,
-    /// The greatest lateness of a start.
+    /// The longest start delay.
     pub lateness_max: Duration,
 }

@@ -1,25 +1,23 @@
-//! First checks: when a monitor that is new here, or means something else than before, is checked
-//! outside its slots.
+//! Rate limiting of first checks: the extra check of a monitor that is newly assigned or has a new
+//! check hash.
 //!
-//! Somebody who adds a monitor waits for its first result, so it is checked at once. Many together
-//! (an `apply`, a new agent, a restart) would be a burst, which a site with an ordinary rate limit
-//! answers with 429. So the slots of a new monitor count from the start, which checks all within
-//! one interval at the steady rate, and first checks beside them are few:
+//! A user who adds a monitor waits for its first result, so it is checked immediately. For many
+//! monitors (an `apply`, a new agent, a restart), that burst would trigger HTTP 429 responses. The
+//! regular slots already cover all new monitors within one interval, so first checks are limited:
 //!
-//! | first checks | at once | then one in |
-//! |--------------|---------|-------------|
-//! | of one host  | [`AT_ONCE`] | [`HOST_SPACING`] |
-//! | in all       | [`AT_ONCE`] | [`SPACING`], since many names may lead to one server |
+//! | Scope | Burst | Then one per |
+//! |---|---|---|
+//! | One host | [`BURST`] | [`HOST_SPACING`] |
+//! | All hosts | [`BURST`] | [`SPACING`], because many names may share one server |
 //!
-//! A host that is checked every two seconds or more often thus gets at most twice its steady rate,
-//! after the first three.
+//! After the burst, a host that is checked at least every two seconds gets at most twice its steady
+//! rate.
 //!
 //! At this rate, a large batch with long intervals would stay unknown for minutes, so its first
 //! checks are also [`spread`] over less than a minute.
 //!
-//! The newest batch goes first: a monitor that is added while hundreds wait is checked at once.
-//! Within a batch the order is that of the ids, which is the same on all agents, so that a monitor
-//! gets the votes of its regions together.
+//! The newest batch goes first, so a new monitor does not queue behind hundreds of others. A batch
+//! is ordered by ID on all agents, so that a monitor's votes arrive together.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -28,8 +26,8 @@ use std::time::Duration;
 use super::timers::Ref;
 use crate::id::MonitorId;
 
-/// First checks that need not wait: what a person adds by hand. Three regions behind one address
-/// send nine requests then, which usual rate limits let pass.
+/// The number of first checks that start without delay, enough for manual additions. Three regions
+/// behind one address then send nine requests, which is within common rate limits.
 pub(super) const AT_ONCE: u32 = 3;
 /// The time between further first checks of one host.
 pub(super) const HOST_SPACING: Duration = Duration::from_secs(2);
@@ -45,22 +43,22 @@ const SPREAD_HOST_SPACING_MIN: Duration = Duration::from_millis(100);
 
 /// Pairs each monitor with the delay of its first check, which is the same on all agents.
 pub(super) fn spread(mut batch: Vec<&mut Fresh>) -> impl Iterator<Item = (&mut Fresh, Duration)> {
-    batch.sort_unstable_by_key(|fresh| fresh.monitor);
+    batch.sort_unstable_by_key(|pending| pending.monitor);
     let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
     let spacing = (SPREAD_OVER / count.max(1)).max(SPREAD_SPACING_MIN);
     let mut latest: HashMap<u32, Duration> = HashMap::new();
-    batch.into_iter().zip(1..).map(move |(fresh, position)| {
-        let delay = latest.entry(fresh.host).or_default();
+    batch.into_iter().zip(1..).map(move |(pending, position)| {
+        let delay = latest.entry(pending.host).or_default();
         *delay = (*delay + SPREAD_HOST_SPACING_MIN).max(spacing * position);
-        (fresh, *delay)
+        (pending, *delay)
     })
 }
 
-/// How fast first checks may follow each other.
+/// A rate limiter for first checks.
 #[derive(Clone, Copy, Debug)]
 struct Pace {
     spacing: Duration,
-    /// From when on [`AT_ONCE`] may start together again.
+    /// When a full [`BURST`] is available again.
     rested_at: Duration,
 }
 
@@ -72,7 +70,7 @@ impl Pace {
         }
     }
 
-    /// When the next one may start.
+    /// When the next check may start.
     fn free_at(&self) -> Duration {
         self.rested_at.saturating_sub(self.spacing * (AT_ONCE - 1))
     }
@@ -82,7 +80,7 @@ impl Pace {
     }
 }
 
-/// A monitor that waits for its first check, while its slot is armed.
+/// A monitor that is waiting for its first check. Its regular slot is also scheduled.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Fresh {
     pub(super) monitor: MonitorId,
@@ -94,9 +92,9 @@ pub(super) struct Fresh {
 #[derive(Debug)]
 pub(super) struct FirstChecks {
     all: Pace,
-    /// Of the hosts that had a first check of late.
+    /// The limiters of hosts with a recent first check.
     hosts: HashMap<u32, Pace>,
-    /// The next one last.
+    /// The last element is next.
     waiting: Vec<Fresh>,
     next_at: Duration,
 }
@@ -113,22 +111,22 @@ impl Default for FirstChecks {
 }
 
 impl FirstChecks {
-    /// These are to be checked as soon as the pace allows.
+    /// Queues a batch ahead of all earlier ones.
     pub(super) fn add(&mut self, mut batch: Vec<Fresh>) {
         if batch.is_empty() {
             return;
         }
-        // One place for each monitor, however often it is edited.
-        let again: HashSet<_> = batch.iter().map(|fresh| fresh.monitor).collect();
-        self.waiting.retain(|fresh| !again.contains(&fresh.monitor));
-        batch.sort_unstable_by_key(|fresh| Reverse(fresh.monitor));
+        // Keep one entry per monitor, however often it is edited.
+        let requeued: HashSet<_> = batch.iter().map(|pending| pending.monitor).collect();
+        self.waiting.retain(|pending| !requeued.contains(&pending.monitor));
+        batch.sort_unstable_by_key(|pending| Reverse(pending.monitor));
         self.waiting.append(&mut batch);
         self.next_at = Duration::ZERO;
     }
 
     /// The monitors that wait for a first check.
     pub(super) fn waiting(&self) -> HashSet<Ref> {
-        self.waiting.iter().map(|fresh| fresh.what).collect()
+        self.waiting.iter().map(|pending| pending.what).collect()
     }
 
     #[cfg(test)]
@@ -141,35 +139,35 @@ impl FirstChecks {
         (!self.waiting.is_empty()).then_some(self.next_at)
     }
 
-    /// Those whose first check starts now. Whoever is not live any more was checked in its slot
-    /// meanwhile, or is gone.
+    /// Dequeues the first checks that start now. Drops stale entries, whose monitor was removed or
+    /// has been checked in its slot.
     pub(super) fn take_due(&mut self, now: Duration, is_live: impl Fn(Ref) -> bool) -> Vec<Ref> {
         let mut due = Vec::new();
         if self.next_at().is_none_or(|at| at > now) {
             return due;
         }
-        self.waiting.retain(|fresh| is_live(fresh.what));
+        self.waiting.retain(|pending| is_live(pending.what));
         self.waiting.shrink_to(2 * self.waiting.len());
-        self.hosts.retain(|_, pace| pace.rested_at > now);
+        self.hosts.retain(|_, limiter| limiter.rested_at > now);
         while self.all.free_at() <= now {
-            let is_free = |fresh: &Fresh| self.host_free_at(fresh.host) <= now;
+            let is_free = |pending: &Fresh| self.host_free_at(pending.host) <= now;
             let Some(at) = self.waiting.iter().rposition(is_free) else {
                 break;
             };
-            let fresh = self.waiting.remove(at);
+            let pending = self.waiting.remove(at);
             self.all.start(now);
-            let host = self.hosts.entry(fresh.host);
+            let host = self.hosts.entry(pending.host);
             host.or_insert(Pace::new(HOST_SPACING)).start(now);
-            due.push(fresh.what);
+            due.push(pending.what);
         }
         let waiting = self.waiting.iter();
-        let host = waiting.map(|fresh| self.host_free_at(fresh.host)).min();
+        let host = waiting.map(|pending| self.host_free_at(pending.host)).min();
         self.next_at = host.unwrap_or_default().max(self.all.free_at());
         due
     }
 
     fn host_free_at(&self, host: u32) -> Duration {
-        let pace = self.hosts.get(&host);
-        pace.map_or(Duration::ZERO, Pace::free_at)
+        let limiter = self.hosts.get(&host);
+        limiter.map_or(Duration::ZERO, Pace::free_at)
     }
 }

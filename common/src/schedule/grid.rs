@@ -1,8 +1,9 @@
-//! The grid: a monitor's slots on an agent, `slot_k = k·interval + phase`, in wall-clock time.
+//! Computes a monitor's scheduled check times (slots) in wall-clock time: `slot_k = k·interval +
+//! phase`.
 //!
-//! Not "interval after completion": a slow target would drift, and the regions would lose their
-//! even spread. The grid remembers nothing, so restarts and edits that change neither interval nor
-//! place find the same slots again.
+//! With a fixed delay after each check, slow targets would drift and regions would not stay evenly
+//! staggered. The grid is stateless, so slots survive restarts and edits that keep the interval and
+//! the agent's position.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ pub struct Grid {
 }
 
 impl Grid {
-    /// The grid of an interval, at least a millisecond, and a phase.
+    /// The interval is raised to at least one millisecond.
     #[must_use]
     pub fn new(interval: Duration, phase: Duration) -> Self {
         let millis = |span: Duration| i64::try_from(span.as_millis()).unwrap_or(i64::MAX);
@@ -56,7 +57,7 @@ impl Grid {
         if before == at { at } else { self.after(at) }
     }
 
-    /// How many slots lie between two slots, without the second.
+    /// The number of slots in `from..to`. Both bounds must be slots.
     #[must_use]
     pub fn count(self, from: Time, to: Time) -> u64 {
         let span = to.as_millis().saturating_sub(from.as_millis());

@@ -1,23 +1,21 @@
-//! The schedule: when which monitor is checked on an agent.
+//! Decides when an agent runs each check. It performs no I/O, reads no clock and handles no
+//! results.
 //!
-//! [`Assignment`] says what an agent has to check, [`Grid`] where its slots lie, [`Scheduler`] is
-//! the machine that turns both into starts, one timing structure for all monitors.
+//! An [`Assignment`] specifies what to check, a [`Grid`] gives its scheduled times (slots), and the
+//! [`Scheduler`] starts all checks from one timer queue.
 //!
-//! # The rules
-//! - A monitor that is new or resumed, or has a new meaning, is checked at once. Of many together
-//!   the first few are; the others wait for their slots, so that no host gets a burst (`first`).
-//! - A slot that the process slept through is skipped and reported, never replayed in a burst.
-//! - Planned runs start every 5 ms, all that have come due together: late, never early. First
-//!   checks and runs asked for, for which somebody waits, start at their time.
-//! - Waiting for a permit is *lateness*, never latency. A planned run that cannot start within half
-//!   its interval ends as overload, so two planned starts are never closer than that half. Only a
-//!   first check may be followed sooner, by the next slot.
+//! # Rules
+//! - A monitor that is new, resumed or has a new check hash is checked immediately. In large
+//!   batches this is rate-limited, so that no host gets a burst (`first`).
+//! - Slots that pass while the process is suspended are skipped and reported, never replayed.
+//! - Scheduled runs are coalesced to 5 ms and never start early. First checks and on-demand checks
+//!   are not coalesced.
+//! - Waiting for a permit counts as lateness, never as latency. A scheduled run that cannot start
+//!   within half its interval is reported as overloaded, so scheduled starts are at least that far
+//!   apart. Only the slot after a first check may follow sooner.
 //! - A check waits for others only if the whole agent is short of capacity (`concurrency`).
-//! - Timers are monotonic. A wall clock that steps changes what slots are called, not how many
-//!   checks start; no slot is ever called by a time in the future.
-//!
-//! # What this module does not do
-//! It checks nothing, knows no socket and reads no clock; results are not its business.
+//! - Timers are monotonic. A wall clock step changes the timestamps of slots, not the number of
+//!   checks. A run's slot is never in the future.
 
 mod asks;
 mod assigned;

@@ -35,13 +35,11 @@ impl Placement {
         })
     }
 
-    /// The assigned monitor.
     #[must_use]
     pub fn monitor(&self) -> &Monitor {
         &self.monitor
     }
 
-    /// The monitor's check interval.
     #[must_use]
     pub fn interval(&self) -> Duration {
         self.monitor.spec.interval

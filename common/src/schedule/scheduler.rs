@@ -1,4 +1,4 @@
-//! The scheduler: the machine between the assignment and the checks.
+//! The state machine that starts checks according to the assignment and the concurrency limits.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -23,22 +23,22 @@ pub const ASKS_PER_MONITOR: usize = 4;
 
 /// How long the capacity stays reduced after the agent ran out of file descriptors.
 const REDUCED_FOR: Duration = Duration::from_secs(60);
-/// A timer that rings this late means that the process slept: slots missed by then are skipped.
+/// A timer that fires this late indicates that the process was suspended. Missed slots are skipped.
 const SLEPT_MIN: Duration = Duration::from_secs(1);
-/// A slot's time that is further than this from the wall clock means that the clock was stepped.
+/// A larger difference between a slot and the wall clock indicates a clock step.
 const STEP_MIN: Duration = Duration::from_secs(1);
-/// Planned runs start at multiples of this, which divides a second: late, never early. Those that are
-/// due in between share the wake-ups of the process (timer coalescing), a good part of what a check
-/// costs. It is not longer, since checks that start together wait for each other while they are timed.
+/// Scheduled starts are rounded up to a multiple of this, which must divide a second. Coalescing
+/// timers saves wake-ups, a significant part of a check's cost. A longer step would inflate
+/// response times, because checks that start together delay each other.
 pub(super) const START_STEP: Duration = Duration::from_millis(5);
 
-/// Decides when which monitor is checked. See the module for the rules.
+/// Decides when each monitor is checked. See the module documentation for the rules.
 #[derive(Debug)]
 pub struct Scheduler {
     pub(super) assigned: AssignedMonitors,
     pub(super) first: FirstChecks,
     pub(super) asks: HashMap<u32, AskState>,
-    /// The monitor and the nonce of each entry in `asks`.
+    /// The monitor and the nonce of each entry in `requests`.
     pub(super) nonces: BTreeSet<(MonitorId, u64)>,
     pub(super) timers: TimerQueue,
     pub(super) concurrency: ConcurrencyLimits,
@@ -49,7 +49,6 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Without any monitor.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
         Self {
@@ -66,28 +65,28 @@ impl Scheduler {
         }
     }
 
-    /// Takes what happened, and whatever has become due; what must follow is pushed on `effects`.
+    /// Handles an input and all due timers, and appends the resulting actions to `effects`.
     pub fn on(&mut self, input: Input, now: Now, effects: &mut Vec<Effect>) {
-        // First what was due before: a run whose patience has ended starts no more.
+        // Fire timers first, so that a run that has waited too long cannot start.
         self.ring(now, effects);
         match input {
             Input::Assign(list) => self.assign(list, now),
             Input::Unassign(list) => self.unassign(&list),
             Input::Swap(list) => self.swap(list, now),
-            Input::Ask(ask) => self.ask(ask, now, effects),
+            Input::Ask(request) => self.ask(request, now, effects),
             Input::Finished(ticket) => self.finished(ticket, now, effects),
             Input::Tick => {}
         }
         self.begin_first_checks(now);
         self.ring(now, effects);
         self.pump(now, effects);
-        let (assigned, asks) = (&self.assigned, &self.asks);
-        self.timers.clean(assigned.len() + asks.len(), |what| {
-            is_live(assigned, asks, what)
+        let (assigned, requests) = (&self.assigned, &self.asks);
+        self.timers.clean(assigned.len() + requests.len(), |run_ref| {
+            is_live(assigned, requests, run_ref)
         });
     }
 
-    /// When the next input is wanted at the latest, by the monotonic clock; [`Input::Tick`] will do.
+    /// The monotonic deadline for the next input, such as [`Input::Tick`].
     #[must_use]
     pub fn next_wake(&self) -> Option<Duration> {
         let first = self.first.next_at();
@@ -100,7 +99,7 @@ impl Scheduler {
         self.assigned.len()
     }
 
-    /// How it fares; the counters begin anew.
+    /// Returns the statistics and resets the counters.
     pub fn take_load(&mut self) -> Load {
         let fresh = Load {
             waiting: self.load.waiting,
@@ -124,35 +123,34 @@ impl Scheduler {
         })
     }
 
-    /// A stamp that no state had before.
+    /// Allocates a new generation number.
     pub(super) fn stamp(&mut self) -> u32 {
         self.stamps = self.stamps.wrapping_add(1);
         self.stamps
     }
 
-    /// Makes the first checks due for which it is time.
+    /// Schedules the first checks that the rate limits allow now.
     fn begin_first_checks(&mut self, now: Now) {
         let assigned = &self.assigned;
         let due = self
             .first
-            .take_due(now.monotonic, |what| assigned.is_live(what));
-        for what in due {
-            self.arm_at(what.index, now.wall, now.monotonic, true);
+            .take_due(now.monotonic, |run_ref| assigned.is_live(run_ref));
+        for run_ref in due {
+            self.arm_at(run_ref.index, now.wall, now.monotonic, true);
         }
     }
 
-    /// Lets everything happen that is due.
     fn ring(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let late = self
             .timers
             .next()
             .map_or(Duration::ZERO, |due| now.monotonic.saturating_sub(due));
-        let slept = late > SLEPT_MIN;
-        while let Some(what) = self.timers.pop_due(now.monotonic) {
-            if what.asked {
-                self.ask_due(what, now, effects);
+        let was_suspended = late > SLEPT_MIN;
+        while let Some(run_ref) = self.timers.pop_due(now.monotonic) {
+            if run_ref.asked {
+                self.ask_due(run_ref, now, effects);
             } else {
-                self.planned_due(what, slept, now, effects);
+                self.planned_due(run_ref, was_suspended, now, effects);
             }
         }
     }
@@ -162,16 +160,16 @@ impl Scheduler {
         if now.monotonic >= self.reduced_until {
             self.concurrency.restore_capacity();
         }
-        while let Some((what, permit)) = self.concurrency.next() {
-            match (is_live(&self.assigned, &self.asks, what), what.asked) {
+        while let Some((run_ref, permit)) = self.concurrency.next() {
+            match (is_live(&self.assigned, &self.asks, run_ref), run_ref.asked) {
                 (false, _) => {}
-                (true, true) => self.start_asked(what, permit, now, effects),
+                (true, true) => self.start_asked(run_ref, permit, now, effects),
                 (true, false) => {
-                    let entry = self.assigned.get(what.index);
+                    let entry = self.assigned.get(run_ref.index);
                     if entry.is_some_and(|entry| now.monotonic >= entry.due + DELAY_MIN) {
                         self.overload.record_delay(now.monotonic);
                     }
-                    self.start_planned(what, permit, now, effects);
+                    self.start_planned(run_ref, permit, now, effects);
                 }
             }
         }
@@ -204,59 +202,59 @@ impl Scheduler {
         entry.running = entry.running.saturating_sub(1);
         if entry.blocked && entry.may_start() {
             entry.blocked = false;
-            let what = entry.reference(ticket.of.index);
-            self.start_or_wait(what, now, effects);
+            let run_ref = entry.reference(ticket.of.index);
+            self.start_or_wait(run_ref, now, effects);
         }
     }
 
-    /// A planned run's time has come, or its patience has ended.
-    fn planned_due(&mut self, what: Ref, slept: bool, now: Now, effects: &mut Vec<Effect>) {
-        let Some(entry) = self.assigned.live_mut(what) else {
+    /// Handles a monitor's timer: its run is due, or has waited too long.
+    fn planned_due(&mut self, run_ref: Ref, was_suspended: bool, now: Now, effects: &mut Vec<Effect>) {
+        let Some(entry) = self.assigned.live_mut(run_ref) else {
             return;
         };
         if entry.waiting {
-            self.give_up_planned(what, now, effects);
+            self.give_up_planned(run_ref, now, effects);
             return;
         }
         if !entry.first && entry.slot > now.wall && entry.slot.since(now.wall) <= STEP_MIN {
-            // The clock was put back a little: the slot has not come yet.
+            // The clock was set back slightly, so the slot is still in the future.
             entry.due = now.monotonic + entry.slot.since(now.wall);
-            self.timers.push(round_up(entry.due), what);
+            self.timers.push(round_up(entry.due), run_ref);
             return;
         }
         rename(entry, now, &mut self.load, effects);
-        if slept && !entry.first {
+        if was_suspended && !entry.first {
             let next = entry.grid.after(now.wall);
             report_missed(entry, next, &mut self.load, effects);
-            self.arm(what.index, next, now);
+            self.arm(run_ref.index, next, now);
         } else {
-            self.start_or_wait(what, now, effects);
+            self.start_or_wait(run_ref, now, effects);
         }
     }
 
-    fn start_or_wait(&mut self, what: Ref, now: Now, effects: &mut Vec<Effect>) {
-        let Some(entry) = self.assigned.live_mut(what) else {
+    fn start_or_wait(&mut self, run_ref: Ref, now: Now, effects: &mut Vec<Effect>) {
+        let Some(entry) = self.assigned.live_mut(run_ref) else {
             return;
         };
         let (may_start, permit) = (entry.may_start(), entry.permit());
         if may_start && self.concurrency.is_free(permit) {
-            self.start_planned(what, permit, now, effects);
+            self.start_planned(run_ref, permit, now, effects);
             return;
         }
         entry.blocked = !may_start;
         if !entry.waiting {
             entry.waiting = true;
             self.load.waiting += 1;
-            self.timers.push(entry.due + entry.patience(), what);
+            self.timers.push(entry.due + entry.patience(), run_ref);
         }
         if may_start {
-            self.concurrency.wait(permit, what, entry.last_started);
+            self.concurrency.wait(permit, run_ref, entry.last_started);
         }
     }
 
-    /// Starts a planned run whose permit is free, and arms the next.
-    fn start_planned(&mut self, what: Ref, permit: Permit, now: Now, effects: &mut Vec<Effect>) {
-        let Some(entry) = self.assigned.get_mut(what.index) else {
+    /// Starts a scheduled run whose permit is free, and schedules the next.
+    fn start_planned(&mut self, run_ref: Ref, permit: Permit, now: Now, effects: &mut Vec<Effect>) {
+        let Some(entry) = self.assigned.get_mut(run_ref.index) else {
             return;
         };
         self.concurrency.take(permit);
@@ -265,7 +263,7 @@ impl Scheduler {
         rename(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {
-            of: what,
+            of: run_ref,
             born: entry.born,
             monitor: entry.assignment.monitor,
             permit,
@@ -288,11 +286,11 @@ impl Scheduler {
             entry.slot = entry.grid.after(entry.slot);
             report_missed(entry, next, &mut self.load, effects);
         }
-        self.arm(what.index, next, now);
+        self.arm(run_ref.index, next, now);
     }
 
-    fn give_up_planned(&mut self, what: Ref, now: Now, effects: &mut Vec<Effect>) {
-        let Some(entry) = self.assigned.get_mut(what.index) else {
+    fn give_up_planned(&mut self, run_ref: Ref, now: Now, effects: &mut Vec<Effect>) {
+        let Some(entry) = self.assigned.get_mut(run_ref.index) else {
             return;
         };
         rename(entry, now, &mut self.load, effects);
@@ -307,33 +305,33 @@ impl Scheduler {
             entry.slot = entry.grid.after(entry.slot);
             report_missed(entry, next, &mut self.load, effects);
         }
-        self.arm(what.index, next, now);
+        self.arm(run_ref.index, next, now);
     }
 
-    /// Sets the next planned run of an entry; whatever was armed or waiting before is void.
+    /// Schedules an entry's next run, canceling any pending one.
     pub(super) fn arm(&mut self, index: u32, slot: Time, now: Now) {
         let due = now.monotonic + slot.since(now.wall);
         self.arm_at(index, slot, due, false);
     }
 
-    /// As [`Self::arm`], at a monotonic time of its own; `first` for a run outside the grid.
+    /// Like [`Self::arm`], with an explicit monotonic time. `first` marks a run outside the grid.
     pub(super) fn arm_at(&mut self, index: u32, slot: Time, due: Duration, first: bool) {
-        let stamp = self.stamp();
+        let generation = self.stamp();
         let Some(entry) = self.assigned.get_mut(index) else {
             return;
         };
         if entry.waiting {
             self.load.waiting = self.load.waiting.saturating_sub(1);
         }
-        entry.stamp = stamp;
+        entry.stamp = generation;
         entry.slot = slot;
         entry.due = due;
         entry.first = first;
         entry.waiting = false;
         entry.blocked = false;
-        // Somebody waits for the first result.
-        let rings = if first { due } else { round_up(due) };
-        self.timers.push(rings, entry.reference(index));
+        // First checks are not coalesced, because a user is waiting for the result.
+        let fires_at = if first { due } else { round_up(due) };
+        self.timers.push(fires_at, entry.reference(index));
     }
 }
 
@@ -345,19 +343,18 @@ fn round_up(due: Duration) -> Duration {
     }
 }
 
-/// Whether a reference still means something.
-fn is_live(assigned: &AssignedMonitors, asks: &HashMap<u32, AskState>, what: Ref) -> bool {
-    if what.asked {
-        asks.get(&what.index)
-            .is_some_and(|ask| ask.stamp == what.stamp)
+/// Whether a reference has the current generation.
+fn is_live(assigned: &AssignedMonitors, requests: &HashMap<u32, AskState>, run_ref: Ref) -> bool {
+    if run_ref.asked {
+        requests.get(&run_ref.index)
+            .is_some_and(|request| request.stamp == run_ref.stamp)
     } else {
-        assigned.is_live(what)
+        assigned.is_live(run_ref)
     }
 }
 
-/// Calls a due run by the present clock when that was stepped since it was armed: by the slot that
-/// stands where its time is now, and never by one in the future. Slots that were stepped over are
-/// reported.
+/// After a wall clock step, moves a due run to the matching slot on the new clock, never a future
+/// one. Reports the skipped slots.
 fn rename(entry: &mut Entry, now: Now, load: &mut Load, effects: &mut Vec<Effect>) {
     let expected = now.wall - now.monotonic.saturating_sub(entry.due);
     if entry.slot <= now.wall && apart(expected, entry.slot) <= STEP_MIN {
@@ -366,13 +363,13 @@ fn rename(entry: &mut Entry, now: Now, load: &mut Load, effects: &mut Vec<Effect
     if entry.first {
         entry.slot = expected;
     } else {
-        let named = entry.grid.at_or_before(expected);
-        report_missed(entry, named, load, effects);
-        entry.slot = named;
+        let realigned = entry.grid.at_or_before(expected);
+        report_missed(entry, realigned, load, effects);
+        entry.slot = realigned;
     }
 }
 
-/// Reports the slots from the entry's own up to `until`, without that.
+/// Reports the slots in `entry.slot..until` as missed.
 fn report_missed(entry: &Entry, until: Time, load: &mut Load, effects: &mut Vec<Effect>) {
     let count = entry.grid.count(entry.slot, until);
     if count > 0 {

@@ -1,7 +1,7 @@
-//! Who may open a session: the token's region and name, a common protocol version, and no process that a
-//! newer one of the same agent has replaced.
+//! Admission of agent sessions: checks the token's region and name, negotiates the protocol
+//! version, and fences off replaced processes.
 //!
-//! The door has found the token by then; a token that is unknown or revoked never comes here.
+//! The server has already rejected unknown and revoked tokens.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub const FENCED_MAX: usize = 8;
 const DUPLICATE_TAKEOVERS: usize = 3;
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(15 * 60);
 
-/// Why a session was refused.
+/// Why a session was rejected.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
     /// The token is for another region.
@@ -28,9 +28,7 @@ pub enum Refusal {
          for {agent}, or start the agent with --region {token}"
     )]
     WrongRegion {
-        /// The token's.
         token: Region,
-        /// The agent's.
         agent: Region,
     },
     /// The token is bound to another agent name.
@@ -45,7 +43,7 @@ pub enum Refusal {
         /// The agent's name.
         agent: Name,
     },
-    /// There is no version that both speak.
+    /// The supported protocol versions do not overlap.
     #[error(
         "the agent supports protocol versions {theirs_oldest} to {theirs_newest}, but the \
          coordinator supports {} to {}; upgrade whichever is older",
@@ -53,9 +51,9 @@ pub enum Refusal {
         PROTOCOLS.newest
     )]
     NoCommonProtocol {
-        /// The oldest that the agent speaks.
+        /// The oldest version that the agent supports.
         theirs_oldest: u32,
-        /// The newest.
+        /// The newest version that the agent supports.
         theirs_newest: u32,
     },
     /// A newer process of the same agent has connected since.
@@ -65,7 +63,7 @@ pub enum Refusal {
     Replaced,
 }
 
-/// The protocol version of a session that may stand.
+/// Checks the region and returns the negotiated protocol version.
 ///
 /// # Errors
 /// The token is for another region, or there is no common version.
@@ -98,7 +96,7 @@ pub fn check_name(agent: &Name, token_name: Option<&Name>) -> Result<(), Refusal
     }
 }
 
-/// Which process of each agent is the newest, and which it replaced.
+/// Tracks each agent's newest process and the processes that it replaced.
 #[derive(Debug, Default)]
 pub struct Fences {
     agents: BTreeMap<AgentId, Fence>,
@@ -113,7 +111,7 @@ struct Fence {
 }
 
 impl Fences {
-    /// Lets a process in; one that it replaces may not come back.
+    /// Admits a process and fences off its predecessor.
     ///
     /// # Errors
     /// The process itself was replaced.

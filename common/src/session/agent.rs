@@ -1,24 +1,19 @@
-//! The agent's end of the session.
+//! The agent's session state machine: reconnection, assignment sync and expiry, result batching,
+//! credit-based flow control and backfill.
 //!
-//! # What it decides
-//! When to connect; whether the assignment fits or a snapshot is needed; which results go at once
-//! and which wait for a batch, and that no more are on their way than there are credits; what goes
-//! over Backfill; what may be forgotten; when the assignment has lapsed.
+//! | Event | Action |
+//! |---|---|
+//! | A `CheckNow` result, or a changed outcome | Send all pending results immediately |
+//! | Any other result | Batch until [`BATCH_MAX`], [`BATCH_WAIT`] or [`STEADY_WAIT`] |
+//! | Disconnect | Queue unacknowledged results for Backfill |
+//! | Welcome | Send a vote summary, then backfill alongside live results |
+//! | Welcome with a new epoch | Also backfill recently acknowledged results |
+//! | Mismatched delta | Request a snapshot, and change nothing until it is complete |
+//! | No session for the assignment's TTL | Stop all checks |
+//! | Replaced or revoked | Stop all checks and never reconnect |
 //!
-//! | happens                            | follows                                              |
-//! |------------------------------------|------------------------------------------------------|
-//! | a result answers a `CheckNow`, or says something new | all that waits is sent at once     |
-//! | another result                     | sent in a batch of [`BATCH_MAX`], or after [`BATCH_WAIT`] or [`STEADY_WAIT`] |
-//! | the session breaks                 | all that is not acked waits for Backfill             |
-//! | Welcome                            | vote summary; then Backfill beside the live results  |
-//! | Welcome with another epoch         | what was acked of late goes over Backfill again      |
-//! | a delta does not fit               | a snapshot is asked for; nothing changes until it is whole |
-//! | no session for the assignment's time to live | nothing is probed any more                 |
-//! | replaced by a newer process, revoked | nothing is probed, nothing is connected any more   |
-//!
-//! # What it does not do
-//! No sockets, no timers: [`AgentEnd::next_wake`] says when [`Input::Tick`] is wanted. `now` must
-//! be a clock that never steps; results and slots use the same one.
+//! It has no sockets or timers: [`AgentEnd::next_wake`] returns when to send [`Input::Tick`]. `now`
+//! must come from a clock that never steps, which results and slots also use.
 
 use std::time::Duration;
 
@@ -60,7 +55,7 @@ use summaries::Summaries;
 
 /// The most results in one message. Larger batches would delay the urgent result at their end.
 pub const BATCH_MAX: usize = 256;
-/// How long a result that says nothing new waits for others.
+/// The batching delay of a result with an unchanged outcome.
 pub const BATCH_WAIT: Duration = Duration::from_secs(1);
 /// How long the result of a steadily healthy monitor may wait instead, up to a quarter of its interval.
 /// Each batch costs the coordinator one disk sync.
@@ -69,29 +64,27 @@ pub const STEADY_WAIT: Duration = Duration::from_secs(5);
 pub const SUMMARY_MAX: usize = 256;
 /// How long an agent waits for Welcome.
 pub const WELCOME_WAIT: Duration = Duration::from_secs(10);
-/// Silence for so many pulse periods ends a session, on either side.
+/// Either side ends a session after this many keepalive periods without a message.
 pub const PULSES_MISSED: u32 = 3;
-/// How long an agent goes on probing without a coordinator, until a Welcome says otherwise.
+/// How long an agent keeps checking without a coordinator. Welcome overrides it.
 pub const ASSIGNMENT_TTL: Duration = Duration::from_secs(24 * 3600);
 
-/// Who an agent is.
+/// An agent's identity, capabilities and limits.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What it calls itself.
     pub name: Name,
-    /// This run of its process.
+    /// Unique to each process start.
     pub boot: BootId,
-    /// Its version, for people.
+    /// The version, for display.
     pub build: String,
-    /// What it can check.
+    /// The supported check types and features.
     pub capabilities: Vec<String>,
-    /// Where it votes.
     pub region: Region,
-    /// What it may retain.
+    /// Limits on buffered results.
     pub limits: Limits,
 }
 
-/// What happened.
+/// An event for the agent's session.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The stream that [`Effect::Connect`] asked for is open.
@@ -109,29 +102,27 @@ pub enum Input {
         /// A random fraction in `0.0..1.0`.
         jitter: f64,
     },
-    /// A message came.
     Received(CoordinatorMessage),
-    /// A check was made.
+    /// A check finished.
     Produced(CheckResult),
-    /// What a run saw that somebody waits for, or why it was not made.
+    /// The result of an on-demand check that a caller is waiting for.
     Answered {
         /// The nonce of the request.
         nonce: u64,
-        /// What it saw.
+        /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,
     },
     /// Slots passed without a run.
     Missed(Gap),
-    /// A [`Change`] is in force.
+    /// A [`Change`] was applied.
     Applied {
-        /// Its position.
         position: Position,
-        /// Its rejects, and those of whoever applied it.
+        /// The change's rejected monitors, and those rejected while applying it.
         rejects: Vec<Reject>,
     },
-    /// Results on the Backfill stream are settled.
+    /// Results on the Backfill stream were acknowledged.
     BackfillAcked(Ack),
-    /// The Backfill stream ended without having been closed here.
+    /// The Backfill stream ended unexpectedly.
     BackfillEnded {
         /// A random fraction in `0.0..1.0`.
         jitter: f64,
@@ -142,26 +133,26 @@ pub enum Input {
     Tick,
 }
 
-/// What must follow, in this order.
+/// An action for the caller. Effects must be performed in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Open the session's stream; the answer is [`Input::Connected`] or [`Input::Disconnected`].
+    /// Open the session stream, then report [`Input::Connected`] or [`Input::Disconnected`].
     Connect,
-    /// Close it, or give up opening it; the answer is [`Input::Disconnected`].
+    /// Close the stream or cancel the attempt, then report [`Input::Disconnected`].
     Disconnect,
-    /// Send this on it.
+    /// Send a message on the session stream.
     Send(AgentMessage),
-    /// Put this change in force and say so by [`Input::Applied`], unless the assignment lapsed.
+    /// Apply the change, then report [`Input::Applied`] unless the assignment expired.
     Apply(Change),
-    /// Check outside the slots.
+    /// Run an on-demand check.
     Run(Box<RunNow>),
     /// Open the Backfill stream for this session.
     OpenBackfill(SessionId),
-    /// Send this on it.
+    /// Send a batch on the Backfill stream.
     SendBackfill(Batch),
-    /// Close it: everything is settled.
+    /// Close the Backfill stream. All its results are acknowledged.
     CloseBackfill,
-    /// This process shall not connect any more.
+    /// Stop permanently, without reconnecting.
     Stop(Leave),
 }
 
@@ -185,7 +176,7 @@ pub struct AgentEnd {
 }
 
 impl AgentEnd {
-    /// An agent that has just started; it wants to connect at once.
+    /// The first connection attempt is due immediately.
     #[must_use]
     pub fn new(settings: Settings, now: Time) -> Self {
         Self {
@@ -205,7 +196,7 @@ impl AgentEnd {
         }
     }
 
-    /// Takes what happened; what must follow is pushed on `out`.
+    /// Handles an input and appends the resulting actions to `out`.
     pub fn on(&mut self, input: Input, now: Time, out: &mut Vec<Effect>) {
         match input {
             Input::Connected => self.connected(now, out),
@@ -233,33 +224,33 @@ impl AgentEnd {
         self.due(now, out);
     }
 
-    /// When [`Input::Tick`] is wanted.
+    /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        let lapse = self.away_since.filter(|_| self.held.position().is_some());
-        let lapse = lapse.map(|since| since + self.ttl);
-        self.link.next_wake().into_iter().chain(lapse).min()
+        let expiry = self.away_since.filter(|_| self.held.position().is_some());
+        let expiry = expiry.map(|since| since + self.ttl);
+        self.link.next_wake().into_iter().chain(expiry).min()
     }
 
-    /// Whether a session stands.
+    /// Whether a session is established.
     #[must_use]
     pub const fn is_connected(&self) -> bool {
         matches!(self.link, Link::Up(_))
     }
 
-    /// The assignment that is held.
+    /// The version of the current assignment.
     #[must_use]
     pub const fn position(&self) -> Option<Position> {
         self.held.position()
     }
 
-    /// Results that are not acked.
+    /// The number of unacknowledged results.
     #[must_use]
     pub fn unacked(&self) -> usize {
         self.retained.unacked()
     }
 
-    /// Results dropped unacked since the start, because no more could be kept.
+    /// The number of unacknowledged results dropped since startup because the buffer was full.
     #[must_use]
     pub const fn dropped(&self) -> u64 {
         self.retained.dropped()

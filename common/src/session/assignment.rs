@@ -1,7 +1,6 @@
-//! What an agent is told to check, and how two ends see whether they mean the same.
+//! Assignment snapshots and deltas, and the versions and digests that keep both ends in sync.
 //!
-//! # What this module does not do
-//! It does not choose who checks what: that is [`crate::fleet::assignment`].
+//! [`crate::fleet::assignment`] chooses which agent checks which monitor.
 
 use super::coordinator::SNAPSHOT_PART;
 use crate::id::{Epoch, MonitorId};
@@ -11,35 +10,33 @@ use crate::schedule::Assignment;
 /// A revision that no assignment reaches.
 const NO_REVISION: u64 = u64::MAX;
 
-/// Which state of an assignment: two ends that agree on it hold the same monitors.
+/// The version of an assignment. Equal positions imply the same monitors.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Position {
-    /// The shards that it speaks for, as bits; 0 for all.
+    /// A bitmask of the shards covered, or 0 for all.
     pub scope: u64,
     /// The store's epoch.
     pub epoch: Epoch,
     /// Grows with every change of the assignment.
     pub revision: u64,
-    /// Of all assigned monitors, rejected ones too.
+    /// Covers all assigned monitors, including rejected ones.
     pub digest: AssignmentDigest,
 }
 
-/// A monitor in an assignment, as far as this build can read it.
+/// An assigned monitor, which this build may be unable to decode.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Assigned {
-    /// It can be checked.
+    /// A monitor that can be checked.
     Known(Assignment),
-    /// It cannot: rejected, yet counted in the digest, or the two ends would never agree.
+    /// A rejected monitor. It still counts in the digest, so that both ends agree.
     Unreadable {
-        /// What the coordinator counted into the digest.
+        /// The hash that the coordinator included in the digest.
         spec_hash: u64,
-        /// Which monitor, and why.
         reject: Reject,
     },
 }
 
 impl Assigned {
-    /// The monitor.
     #[must_use]
     pub const fn monitor(&self) -> MonitorId {
         match self {
@@ -48,7 +45,7 @@ impl Assigned {
         }
     }
 
-    /// What the digest counts.
+    /// The hash that the digest includes.
     #[must_use]
     pub const fn spec_hash(&self) -> u64 {
         match self {
@@ -74,25 +71,24 @@ pub fn digest<'a>(monitors: impl IntoIterator<Item = &'a Assigned>) -> Assignmen
     digest
 }
 
-/// A whole assignment, as the fleet hands it to a session.
+/// A complete assignment, as the fleet owner passes it to a session.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Snapshot {
-    /// Which state it is.
     pub position: Position,
-    /// Its monitors, each once.
+    /// Without duplicates.
     pub monitors: Vec<Assigned>,
 }
 
 /// A change of an assignment, from one revision to a later one.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Delta {
-    /// Which state it makes.
+    /// The resulting version.
     pub position: Position,
-    /// The revision that it fits.
+    /// The revision that the delta applies to.
     pub prev_revision: u64,
     /// Monitors that are new or changed.
     pub upserts: Vec<Assigned>,
-    /// Monitors that are no longer the agent's.
+    /// Monitors that are no longer assigned.
     pub removes: Vec<MonitorId>,
 }
 
@@ -122,22 +118,20 @@ impl Delta {
 /// A monitor that an agent cannot check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reject {
-    /// The monitor.
     pub monitor: MonitorId,
-    /// Why.
     pub why: RejectWhy,
-    /// One line for people.
+    /// A human-readable line.
     pub text: String,
 }
 
 /// Why an agent cannot check a monitor.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum RejectWhy {
-    /// It does not know the kind, or an option of it.
+    /// The agent does not support the check type or one of its options.
     Unsupported,
-    /// Its policy denies the target's address.
+    /// The agent's policy denies the target's address.
     AddressDenied,
-    /// It has as many monitors as it can take.
+    /// The agent has reached its monitor limit.
     Limit,
     /// The specification is malformed.
     Invalid,

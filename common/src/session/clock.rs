@@ -1,38 +1,38 @@
-//! How far an agent's clock is off.
+//! Estimates the offset of an agent's clock.
 //!
-//! A sample is what the agent's clock showed minus ours when it came. The road only makes samples
-//! smaller, so the largest of the last few is the best. Starts are told by ages and need none of
-//! this; slots are named by the agent's clock.
+//! A sample is the agent's timestamp minus the coordinator's time of receipt. Network delay only
+//! lowers a sample, so the largest recent one is the best estimate. Slots need the offset because
+//! they use the agent's clock, whereas start times are sent as ages.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// Samples that are looked at.
+/// The number of recent samples to keep.
 const SAMPLES: usize = 8;
-/// Samples before a clock is called off: a single one may just have been slow on the road.
+/// The samples required before skew is reported, because a single one may have been delayed.
 const SURE_AFTER: usize = 2;
-/// An agent whose clock is off by more is marked.
+/// The largest clock skew that is not reported.
 pub const TOLERATED: Duration = Duration::from_secs(5);
 
-/// The estimate of one agent's clock.
+/// The estimated offset of one agent's clock.
 #[derive(Clone, Debug, Default)]
 pub struct Offset {
     samples: VecDeque<i64>,
 }
 
 impl Offset {
-    /// The agent's clock showed `theirs` when ours showed `now`.
-    pub fn note(&mut self, theirs: Time, now: Time) {
+    /// Records an agent timestamp that was received at `now`.
+    pub fn note(&mut self, agent_time: Time, now: Time) {
         if self.samples.len() == SAMPLES {
             self.samples.pop_front();
         }
-        let sample = theirs.as_millis().saturating_sub(now.as_millis());
+        let sample = agent_time.as_millis().saturating_sub(now.as_millis());
         self.samples.push_back(sample);
     }
 
-    /// Our clock was set forward by so many milliseconds.
+    /// Adjusts the samples after the local clock was stepped forward by `by_millis`.
     pub fn stepped(&mut self, by_millis: i64) {
         for sample in &mut self.samples {
             *sample = sample.saturating_sub(by_millis);
@@ -45,27 +45,28 @@ impl Offset {
         self.samples.iter().copied().max().unwrap_or(0)
     }
 
-    /// A time of the agent's clock by ours.
+    /// Converts an agent timestamp to the coordinator's clock.
     #[must_use]
-    pub fn to_ours(&self, theirs: Time) -> Time {
-        Time::from_millis(theirs.as_millis().saturating_sub(self.ahead_millis()))
+    pub fn to_ours(&self, agent_time: Time) -> Time {
+        Time::from_millis(agent_time.as_millis().saturating_sub(self.ahead_millis()))
     }
 
-    /// Whether a time of the agent's clock is further ahead than tolerated. The first sample may have
-    /// waited for seconds, for a leader or a start: by itself it does not show a clock that is behind.
+    /// Whether an agent timestamp is too far in the future. The first sample may have waited
+    /// seconds for a leader or for startup, so it alone does not prove that the agent's clock is
+    /// behind.
     #[must_use]
-    pub fn is_future(&self, theirs: Time, now: Time) -> bool {
-        let is_sure = self.samples.len() >= SURE_AFTER;
-        let ours = self.to_ours(theirs);
-        (if is_sure { ours } else { ours.min(theirs) }) > now + TOLERATED
+    pub fn is_future(&self, agent_time: Time, now: Time) -> bool {
+        let has_enough_samples = self.samples.len() >= SURE_AFTER;
+        let local_time = self.to_ours(agent_time);
+        (if has_enough_samples { local_time } else { local_time.min(agent_time) }) > now + TOLERATED
     }
 
-    /// By how many milliseconds the clock is off, if that is more than tolerated and sure.
+    /// The skew in milliseconds, if it exceeds the tolerance and there are enough samples.
     #[must_use]
     pub fn off_by(&self) -> Option<i64> {
         let ahead = self.ahead_millis();
-        let is_off = u128::from(ahead.unsigned_abs()) > TOLERATED.as_millis();
-        (is_off && self.samples.len() >= SURE_AFTER).then_some(ahead)
+        let is_skewed = u128::from(ahead.unsigned_abs()) > TOLERATED.as_millis();
+        (is_skewed && self.samples.len() >= SURE_AFTER).then_some(ahead)
     }
 }
 

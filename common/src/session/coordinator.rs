@@ -1,25 +1,20 @@
-//! The coordinator's end of a session.
+//! The coordinator's session state machine: assignment sync, result validation, acknowledgments and
+//! keepalives.
 //!
-//! # What it decides
-//! How the agent comes to its assignment and whether it has it; which results can be used; what
-//! is acked, when; whether the agent is still there.
+//! | Event | Action |
+//! |---|---|
+//! | Hello with the current epoch, revision and digest | Welcome, resume |
+//! | Any other Hello | Welcome, snapshot |
+//! | A delta that is out of sequence or too large | Fetch a snapshot |
+//! | A keepalive with the current revision but another digest | Fetch a snapshot |
+//! | Two consecutive keepalives with an older revision | Fetch a snapshot |
+//! | Valid results | Pass to the engine, acknowledge once durable |
+//! | An unusable result | Acknowledge with the reason |
+//! | Exceeded credits, or a wrong sequence number | Close |
+//! | No message for three keepalive periods | Close |
+//! | Replaced or revoked | GoAway, close, ignore further input |
 //!
-//! | happens                                   | follows                                    |
-//! |-------------------------------------------|--------------------------------------------|
-//! | Hello with our epoch, revision and digest | Welcome, resume                            |
-//! | any other Hello                           | Welcome, snapshot                          |
-//! | a delta that does not follow the last     | a new snapshot is wanted from the fleet    |
-//! | a delta too large for one message         | a new snapshot is wanted                   |
-//! | a pulse with our revision, another digest | a new snapshot is wanted                   |
-//! | two pulses in a row with an older revision | a new snapshot is wanted                  |
-//! | results                                   | the usable go to the engine; acked when durable |
-//! | a result that can never be used           | acked with the reason                      |
-//! | more results than credits, a wrong number | the session is closed                      |
-//! | silence for three pulse periods           | the session is closed                      |
-//! | replaced, revoked                         | GoAway, closed; nothing changes any more   |
-//!
-//! # What it does not do
-//! It does not see the token, choose what is assigned, store or decide: the effects ask for that.
+//! Authentication, the choice of assignments, storage and verdicts are left to the caller.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -47,23 +42,22 @@ use sync::Transfer;
 
 /// The most unacknowledged results per agent. At a round trip of 10 ms, this allows 400,000 per second.
 pub const CREDITS: u32 = 4096;
-/// The time between two pulses.
+/// The keepalive interval.
 pub const PULSE: Duration = Duration::from_secs(5);
-/// How long agents have to come back after a GoAway.
+/// The window in which agents reconnect after a GoAway.
 pub const DRAIN_WINDOW: Duration = Duration::from_secs(3);
 
-/// What happened.
+/// An event for the coordinator's session.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// A message came.
     Received(AgentMessage),
     /// The agent's assignment changed.
     Delta(Delta),
     /// The snapshot that [`Effect::WantSnapshot`] asked for.
     Snapshot(Snapshot),
-    /// The engine wants a check outside the slots.
+    /// The engine requests an on-demand check.
     CheckNow(CheckNow),
-    /// The engine wants to hear again what the agent knows of these monitors.
+    /// The engine requests a vote summary for these monitors.
     AskSummary(Vec<MonitorId>),
     /// Results up to this number are durable.
     Durable(u64),
@@ -73,77 +67,68 @@ pub enum Input {
     Tick,
 }
 
-/// What must follow, in this order.
+/// An action for the caller. Effects must be performed in order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Send this.
     Send(CoordinatorMessage),
-    /// Store and decide these; [`Input::Durable`] with `seq` when they are durable. They may be
-    /// none: then it follows when all before them are.
+    /// Store and evaluate the results, then report [`Input::Durable`] with `seq`. If the list is
+    /// empty, report it once all earlier results are durable.
     Results {
-        /// What can be used, by our clock.
+        /// The valid results, with start times on the coordinator's clock.
         results: Vec<CheckResult>,
-        /// The number of the last one that came.
+        /// The sequence number of the last result received.
         seq: u64,
     },
-    /// What the agent last knew.
+    /// The agent's vote summary.
     Summary(Vec<SummaryEntry>),
-    /// All that the agent cannot check.
+    /// All monitors that the agent cannot check.
     Rejected(Vec<Reject>),
-    /// How the agent fares.
+    /// The agent's load and faults.
     Health(Health),
     /// Slots without results.
     Gap(Gap),
-    /// For somebody who waits.
+    /// The result of an on-demand check that a caller is waiting for.
     Answer {
-        /// The nonce of the question.
+        /// The nonce of the request.
         nonce: u64,
-        /// What a run saw, or why there will be none.
+        /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,
     },
     /// Fetch the whole assignment.
     WantSnapshot,
-    /// The agent's clock is off by this many milliseconds, or is right again.
+    /// The agent's clock skew in milliseconds, or `None` once it is within the tolerance again.
     ClockOff(Option<i64>),
-    /// Close the stream. Nothing follows any more.
+    /// Close the stream. This is the last effect.
     Close(Closed),
 }
 
-/// Why a session was closed from here.
+/// Why the coordinator closed a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Closed {
-    /// The agent was silent for too long.
     #[error("no keepalive received for {PULSES_MISSED} intervals")]
     Silent,
-    /// Results came that do not follow the last ones.
     #[error("results out of order: received number {came}, expected {expected}")]
     OutOfOrder {
-        /// The number that came.
+        /// The sequence number received.
         came: u64,
-        /// The number that was next.
         expected: u64,
     },
-    /// More results came than there were credits.
     #[error("more than {CREDITS} results were sent without waiting for an acknowledgment")]
     BeyondCredits,
-    /// A second Hello came.
     #[error("received a second Hello on the same stream")]
     SecondHello,
-    /// It had to end.
+    /// The agent was replaced or revoked.
     #[error("the session has ended: {0:?}")]
     Left(Leave),
 }
 
-/// What the door knows of a session that was admitted.
+/// The parameters of an admitted session.
 #[derive(Clone, Debug)]
 pub struct Admitted {
-    /// The agent.
     pub agent: AgentId,
-    /// The session.
     pub session: SessionId,
-    /// The protocol version that both speak.
+    /// The negotiated protocol version.
     pub protocol: u32,
-    /// What the agent is to check.
     pub assignment: Snapshot,
 }
 
@@ -165,7 +150,7 @@ pub struct CoordinatorEnd {
 }
 
 impl CoordinatorEnd {
-    /// A session of an agent that was admitted: it is welcomed, and synced if need be.
+    /// Starts a session: sends Welcome, and a snapshot unless the agent can resume.
     #[must_use]
     pub fn open(hello: &Hello, admitted: Admitted, now: Time, out: &mut Vec<Effect>) -> Self {
         let mut offset = Offset::default();
@@ -213,7 +198,7 @@ impl CoordinatorEnd {
         end
     }
 
-    /// Takes what happened; what must follow is pushed on `out`.
+    /// Handles an input and appends the resulting actions to `out`.
     pub fn on(&mut self, input: Input, now: Time, out: &mut Vec<Effect>) {
         if self.closed {
             return;
@@ -225,17 +210,17 @@ impl CoordinatorEnd {
             }
             Input::Delta(delta) => self.delta(delta, out),
             Input::Snapshot(snapshot) => self.fetched(snapshot, out),
-            Input::CheckNow(ask) => out.push(Effect::Send(CoordinatorMessage::CheckNow(ask))),
+            Input::CheckNow(request) => out.push(Effect::Send(CoordinatorMessage::CheckNow(request))),
             Input::AskSummary(monitors) => self.ask_summary(monitors, out),
             Input::Durable(seq) => self.durable(seq, out),
-            Input::Leave(why) => self.leave(why, out),
+            Input::Leave(reason) => self.leave(reason, out),
             Input::Tick => {}
         }
         self.due(now, out);
     }
 
-    /// Our wall clock was set forward by so many milliseconds, or back by a negative number: what
-    /// waits does not wait longer or less for it.
+    /// Shifts all deadlines after a wall clock step (backward if negative), so that the remaining
+    /// times are unchanged.
     pub fn clock_stepped(&mut self, by_millis: i64) {
         let moved = |at: Time| Time::from_millis(at.as_millis().saturating_add(by_millis));
         self.last_heard = moved(self.last_heard);
@@ -243,19 +228,19 @@ impl CoordinatorEnd {
         self.judge.offset.stepped(by_millis);
     }
 
-    /// When [`Input::Tick`] is wanted.
+    /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         (!self.closed).then(|| self.next_pulse.min(self.silent_at()))
     }
 
-    /// What results of this agent are judged by; Backfill asks for it.
+    /// The validator for this agent's results, which Backfill also uses.
     #[must_use]
     pub const fn judge(&self) -> &Judge {
         &self.judge
     }
 
-    /// Whether all results that came are acked.
+    /// Whether all received results are acknowledged.
     #[must_use]
     pub const fn is_settled(&self) -> bool {
         self.durable + 1 == self.next_seq
@@ -338,23 +323,23 @@ impl CoordinatorEnd {
 
     fn pulse(&mut self, pulse: Pulse, now: Time, out: &mut Vec<Effect>) {
         self.judge.offset.note(pulse.clock, now);
-        let off_by = self.judge.offset.off_by();
-        if off_by.is_some() != self.clock_off {
-            self.clock_off = off_by.is_some();
-            out.push(Effect::ClockOff(off_by));
+        let skew = self.judge.offset.off_by();
+        if skew.is_some() != self.clock_off {
+            self.clock_off = skew.is_some();
+            out.push(Effect::ClockOff(skew));
         }
         out.push(Effect::Health(pulse.health));
         self.compare(pulse.have, out);
     }
 
-    fn leave(&mut self, why: Leave, out: &mut Vec<Effect>) {
-        let window = match why {
+    fn leave(&mut self, reason: Leave, out: &mut Vec<Effect>) {
+        let window = match reason {
             Leave::Drain => DRAIN_WINDOW,
             Leave::Replaced | Leave::Revoked => Duration::ZERO,
         };
-        out.push(Effect::Send(CoordinatorMessage::GoAway { window, why }));
-        if why != Leave::Drain {
-            self.close(Closed::Left(why), out);
+        out.push(Effect::Send(CoordinatorMessage::GoAway { window, why: reason }));
+        if reason != Leave::Drain {
+            self.close(Closed::Left(reason), out);
         }
     }
 
@@ -374,9 +359,9 @@ impl CoordinatorEnd {
         self.last_heard + PULSE * PULSES_MISSED
     }
 
-    fn close(&mut self, why: Closed, out: &mut Vec<Effect>) {
+    fn close(&mut self, reason: Closed, out: &mut Vec<Effect>) {
         self.closed = true;
-        out.push(Effect::Close(why));
+        out.push(Effect::Close(reason));
     }
 }
 

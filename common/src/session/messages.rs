@@ -1,5 +1,5 @@
-//! What the two ends say to each other, in the words of the domain. The wire's form and its
-//! versions are the protocol crate's business.
+//! The messages between agent and coordinator, as domain types. The protocol crate defines their
+//! wire format.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,23 +13,21 @@ use crate::session::assignment::{Assigned, Delta, Position, Reject};
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
-/// The protocol versions that this build speaks.
+/// The protocol versions that this build supports.
 pub const PROTOCOLS: Protocols = Protocols {
     oldest: 1,
     newest: 1,
 };
 
-/// A range of protocol versions.
+/// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Protocols {
-    /// The oldest still spoken.
     pub oldest: u32,
-    /// The newest.
     pub newest: u32,
 }
 
 impl Protocols {
-    /// The newest version that both speak.
+    /// The newest version in both ranges.
     #[must_use]
     pub fn common(self, other: Self) -> Option<u32> {
         let newest = self.newest.min(other.newest);
@@ -40,117 +38,111 @@ impl Protocols {
 /// The agent's first message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hello {
-    /// What the agent calls itself; with its token this makes its id.
+    /// The agent's ID is derived from this name and its token.
     pub name: Name,
-    /// This run of its process.
+    /// Unique to each process start.
     pub boot: BootId,
-    /// Its version, for people.
+    /// The agent's version, for display.
     pub build: String,
-    /// What it speaks.
     pub protocols: Protocols,
-    /// The kinds of monitors that it can check.
+    /// The supported check types and features.
     pub capabilities: Vec<String>,
-    /// The region it votes for.
     pub region: Region,
-    /// The assignment that it holds.
+    /// The version of the agent's current assignment.
     pub have: Option<Position>,
-    /// The results that wait for Backfill.
+    /// The backlog that Backfill will send.
     pub waiting: Waiting,
-    /// The clock that its slots are named by.
+    /// The current time on the agent's scheduling clock.
     pub clock: Time,
 }
 
-/// The results that an agent holds and that are not acked.
+/// Statistics about an agent's unacknowledged results.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Waiting {
-    /// How many.
     pub results: u64,
-    /// Their size in bytes.
     pub bytes: u64,
-    /// The age of the oldest.
     pub oldest_age: Duration,
 }
 
 /// The coordinator's first message.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Welcome {
-    /// The session's id; Backfill names it.
+    /// Identifies the session when opening a Backfill stream.
     pub session: SessionId,
-    /// The agent's id.
     pub agent: AgentId,
-    /// The protocol version that both use from here on.
+    /// The negotiated protocol version.
     pub protocol: u32,
-    /// How many results may be on their way, sent and not acked.
+    /// The maximum number of unacknowledged results in flight.
     pub credits: u32,
-    /// The time between two pulses.
+    /// The keepalive interval.
     pub pulse: Duration,
-    /// The store's epoch; another one than before means that acked results may be lost.
+    /// The store's epoch. A change means that acknowledged results may be lost.
     pub epoch: Epoch,
-    /// How the assignment comes.
     pub sync: Sync,
-    /// The shards that the session speaks for, as bits; 0 for all.
+    /// A bitmask of the shards that the session covers, or 0 for all.
     pub scope: u64,
-    /// How long the agent may go on probing without a coordinator.
+    /// How long the agent may keep checking without a coordinator.
     pub assignment_ttl: Duration,
     /// The coordinator's wall clock.
     pub clock: Time,
 }
 
-/// How an agent comes to its assignment.
+/// How the assignment is synchronized at the start of a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Sync {
-    /// What it holds is right; deltas follow.
+    /// The agent is up to date, so only deltas follow.
     Resume,
     /// A snapshot follows.
     Snapshot,
 }
 
-/// A request to check outside the slots. All times are relative: clocks differ.
+/// An on-demand check request. All times are relative, because clocks differ.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct CheckNow {
-    /// Tells the answers apart.
+    /// Correlates the results with the request.
     pub nonce: u64,
-    /// How many runs.
+    /// The number of runs.
     pub count: u32,
-    /// Between two starts.
+    /// The time between two starts.
     pub spacing: Duration,
     /// From receipt to the first start.
     pub delay: Duration,
-    /// Bounds each run in place of the monitor's own timeout.
+    /// Overrides the monitor's timeout for each run.
     pub timeout: Option<Duration>,
-    /// What to check.
+    /// The target.
     pub what: Target,
-    /// The results are for somebody who waits: answered, not stored, no votes.
+    /// Whether the results are only returned to a waiting caller, and neither stored nor counted as
+    /// votes.
     pub answer: bool,
 }
 
-/// What a [`CheckNow`] is about.
+/// The target of a [`CheckNow`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Target {
     /// An assigned monitor, no older than this revision of the assignment.
     Monitor {
-        /// Which.
         monitor: MonitorId,
-        /// An agent that lacks it waits for it.
+        /// The agent defers the request until it has this revision.
         revision: u64,
     },
-    /// A specification that is assigned to nobody; `None` where this build cannot read it.
+    /// An ad hoc check. `None` if this build cannot decode it.
     Inline(Option<Arc<CheckSpec>>),
 }
 
-/// Results in the order in which they were made, numbered within a session or a Backfill.
+/// Results in production order, numbered consecutively within a session or Backfill stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Batch {
-    /// The number of the first; the others follow one by one. Numbers begin at [`FIRST_SEQ`].
+    /// The sequence number of the first result. A stream starts at [`FIRST_SEQ`].
     pub first_seq: u64,
-    /// When it left, by the clock that the starts are told by. On the wire starts are ages, so
-    /// that the receiver has both by its own clock.
+    /// The send time, on the same clock as the start times. Those are encoded as ages, so the
+    /// receiver gets both on its own clock.
     pub sent: Time,
-    /// The same moment by the clock of the agent's pulses; older agents do not say.
+    /// The send time on the clock of the agent's keepalives. Older agents omit it.
     pub agent_clock: Option<Time>,
     /// The results; `agent` is filled in by the coordinator.
     pub results: Vec<CheckResult>,
-    /// The numbers, ascending, of those that could not be read and are missing in `results`.
+    /// The ascending sequence numbers of results that could not be decoded and are missing from
+    /// `results`.
     pub unreadable: Vec<u64>,
 }
 
@@ -158,7 +150,7 @@ pub struct Batch {
 pub const FIRST_SEQ: u64 = 1;
 
 impl Batch {
-    /// The number behind the last one.
+    /// One past the last sequence number.
     #[must_use]
     pub fn end_seq(&self) -> u64 {
         let count = self.results.len() + self.unreadable.len();
@@ -170,29 +162,27 @@ impl Batch {
 /// Slots of a monitor that have no result and will not get one.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Gap {
-    /// The monitor.
     pub monitor: MonitorId,
     /// The first slot.
     pub from: Time,
     /// The last slot.
     pub to: Time,
-    /// How many.
+    /// The number of slots.
     pub count: u64,
-    /// Why.
     pub why: GapReason,
 }
 
 /// Why slots have no result.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum GapReason {
-    /// The agent could not keep more results and dropped these.
+    /// The agent's result buffer was full.
     Overflow,
-    /// They passed while the agent could not start them.
+    /// The agent could not start the checks in time.
     Missed,
 }
 
 impl GapReason {
-    /// The word for it in logs and metrics.
+    /// The label in logs and metrics.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -202,22 +192,22 @@ impl GapReason {
     }
 }
 
-/// How an agent fares, by its own account; the daemon around the session fills it in.
+/// An agent's self-reported load and faults, which the daemon fills in.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Health {
-    /// Checks under way.
+    /// Checks in progress.
     pub running: u32,
-    /// Checks that wait for a free place.
+    /// Checks waiting for a permit.
     pub waiting: u32,
-    /// Checks started since the last pulse.
+    /// Checks started since the last keepalive.
     pub started: u64,
-    /// Checks that could not start in time since the last pulse.
+    /// Checks that could not start in time since the last keepalive.
     pub skipped: u64,
-    /// The greatest lateness since the last pulse.
+    /// The longest start delay since the last keepalive.
     pub lateness_max: Duration,
-    /// Results held that are not acked; known to the session.
+    /// Unacknowledged results. Set by the session.
     pub unacked: u64,
-    /// What is wrong with the agent itself.
+    /// Faults of the agent itself.
     pub faults: Vec<Reason>,
     /// The state of the agent's system clock. Older agents do not report it.
     pub clock: Option<ClockReport>,
@@ -232,52 +222,49 @@ pub struct ClockReport {
     pub lead_millis: i64,
 }
 
-/// The agent's sign of life.
+/// The agent's keepalive.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Pulse {
-    /// The clock that its slots are named by.
+    /// The current time on the agent's scheduling clock.
     pub clock: Time,
-    /// The assignment that it works by.
+    /// The version of the agent's current assignment.
     pub have: Option<Position>,
-    /// How it fares.
     pub health: Health,
 }
 
-/// Results are settled: durable at the coordinator, or never of use.
+/// A cumulative acknowledgment of results that are durable or permanently rejected.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Ack {
-    /// All results up to this number.
+    /// The highest sequence number acknowledged.
     pub seq: u64,
-    /// Those among them that can never be used. They too must be forgotten.
+    /// The rejected results among them, which the agent must discard.
     pub refused: Vec<Refused>,
     /// How many results may be sent beyond `seq`.
     pub credits: u32,
 }
 
-/// A result that can never be used. It is acked all the same, or it would be sent for ever.
+/// A permanently rejected result. It is still acknowledged, so that it is not resent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Refused {
-    /// Its number.
     pub seq: u64,
-    /// Why.
     pub why: RefusedWhy,
 }
 
-/// Why a result can never be used.
+/// Why a result was rejected.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum RefusedWhy {
-    /// The monitor is gone, or not this agent's.
+    /// The monitor was removed or is not assigned to this agent.
     MonitorGone,
-    /// It is older than results are kept.
+    /// The result is older than the retention period.
     TooOld,
-    /// It claims a time that has not come.
+    /// The result's scheduled time is in the future.
     ClockOff,
-    /// It is malformed.
+    /// The result is malformed.
     Invalid,
 }
 
 impl RefusedWhy {
-    /// The word for it in logs and metrics.
+    /// The label in logs and metrics.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -303,80 +290,73 @@ pub enum Leave {
 /// From agent to coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum AgentMessage {
-    /// Who speaks; the first message.
+    /// The first message.
     Hello(Hello),
-    /// What the agent last knew of its monitors.
+    /// One part of a vote summary.
     Summary {
-        /// Some of them.
         entries: Vec<SummaryEntry>,
-        /// Whether these are the last.
+        /// Whether this is the final part.
         last: bool,
-        /// The number of the question that this answers; 0 after Welcome.
+        /// The ID of the summary request, or 0 after Welcome.
         ask: u64,
     },
     /// Live results.
     Results(Batch),
-    /// A sign of life.
+    /// A keepalive.
     Pulse(Pulse),
-    /// An assignment is in force, but for the rejected.
+    /// An assignment was applied, except for the rejected monitors.
     AssignmentAck {
-        /// What the agent works by now.
         applied: Position,
-        /// All of it that the agent cannot check.
+        /// All assigned monitors that the agent cannot check.
         rejects: Vec<Reject>,
     },
     /// Slots without result.
     Gap(Gap),
-    /// What a [`CheckNow`] saw for somebody who waits.
+    /// The result of a [`CheckNow`] that a caller is waiting for.
     Answer {
-        /// The nonce of the question.
+        /// The nonce of the request.
         nonce: u64,
-        /// What a run saw, or why there will be none.
+        /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,
     },
-    /// A delta did not fit, or the digest came out wrong.
+    /// Requests a snapshot after a revision or digest mismatch.
     AskSnapshot,
 }
 
 /// From coordinator to agent.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum CoordinatorMessage {
-    /// The session stands.
+    /// The session is established.
     Welcome(Welcome),
-    /// A whole assignment begins.
+    /// Starts a snapshot of the entire assignment.
     SnapshotBegin {
-        /// What it will be.
         position: Position,
-        /// How many monitors it has.
+        /// The total number of monitors.
         monitors: u32,
     },
-    /// Some of its monitors.
     SnapshotPart(Vec<Assigned>),
-    /// It is complete; the agent swaps to it.
+    /// Completes the snapshot, which the agent then applies.
     SnapshotEnd,
-    /// A change.
     Delta(Delta),
-    /// Check now.
     CheckNow(CheckNow),
-    /// Results are settled, and more may be sent.
+    /// Acknowledges results and grants credits.
     Ack(Ack),
-    /// A sign of life.
+    /// A keepalive.
     Pulse {
         /// The coordinator's wall clock.
         clock: Time,
     },
-    /// Tell again what you know.
+    /// Requests a vote summary.
     AskSummary {
-        /// The number of the question, from 1.
+        /// The request ID, from 1.
         ask: u64,
-        /// Of these monitors; of all when empty.
+        /// Empty for all monitors.
         monitors: Vec<MonitorId>,
     },
     /// The session will end.
     GoAway {
-        /// How long it will still be served; connect anew within that.
+        /// How long the session is still served. The agent reconnects within this window.
         window: Duration,
-        /// Why.
         why: Leave,
     },
 }

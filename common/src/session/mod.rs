@@ -1,29 +1,26 @@
-//! The session between an agent and the coordinator: both ends as machines without I/O.
+//! The protocol between agent and coordinator, as two state machines without I/O.
 //!
-//! [`agent::AgentEnd`] and [`coordinator::CoordinatorEnd`] take what happened and the time and
-//! return what must follow; the daemons hold the stream, the timers and the stores around them.
+//! [`agent::AgentEnd`] and [`coordinator::CoordinatorEnd`] take an input and the current time, and
+//! return effects. The daemons own the streams, timers and stores.
 //!
 //! ```text
-//! agent                                   coordinator
-//!   Hello {boot, have} ──────────────────►  admitted? fences older sessions
-//!   ◄────────────────── Welcome {credits, sync}
-//!   ◄────── SnapshotPart… (staged, swapped whole)      only when `have` disagrees
-//!   Summary… ────────────────────────────►  votes restored
-//!   Results {seq} ───────────────────────►  stored, decided
-//!   ◄──────────────────────────── Ack {up_to, refused}      durable, or never of use
-//!   ◄──────────────────────────── Delta, CheckNow, AskSummary
-//!   Pulse {digest} ──────────────────────►  a lost delta heals
+//! agent ── Hello {boot, have} ──────────► coordinator: admits, fences older sessions
+//! agent ◄─ Welcome {credits, sync} ────── coordinator
+//! agent ◄─ SnapshotPart… ──────────────── coordinator: only if `have` differs
+//! agent ── Summary… ────────────────────► coordinator: restores votes
+//! agent ── Results {seq} ───────────────► coordinator: stores, evaluates
+//! agent ◄─ Ack {seq, refused} ─────────── coordinator: once durable or rejected
+//! agent ◄─ Delta, CheckNow, AskSummary ── coordinator
+//! agent ── Pulse {digest} ──────────────► coordinator: detects lost deltas
 //! ```
 //!
-//! # Times
-//! The agent's `now` is a clock that never steps: the wall clock at its start plus monotonic time.
-//! Results go over the wire with ages, so the coordinator has every start by its own clock. Slots
-//! keep the agent's name for them, since they are part of a result's key; pulses tell how far that
-//! clock is off.
+//! The agent's `now` never steps: it is the wall clock at startup plus monotonic time. Start times
+//! are sent as ages, so the coordinator has them on its own clock. Scheduled times (slots) stay on
+//! the agent's clock, because they are part of a result's key. Keepalives provide that clock's
+//! offset.
 //!
-//! # What this module does not do
-//! It reads no votes and decides no verdict, and it knows neither tokens nor TLS: who may connect
-//! is checked by the door before, with [`admission`].
+//! This module does not handle verdicts, tokens or TLS. The server decides who may connect, using
+//! [`admission`].
 
 pub mod admission;
 pub mod agent;

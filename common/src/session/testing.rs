@@ -1,4 +1,4 @@
-//! What the tests of both ends build their worlds from.
+//! Test fixtures for both ends of the session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub(super) fn settings() -> Settings {
     }
 }
 
-/// Monitor `n` in its `version`: another meaning and another hash each.
+/// Monitor `n`, with `version` as both its check hash and its spec hash.
 pub(super) fn assigned(n: u8, version: u64) -> Assigned {
     let url = url::Url::parse("https://api.example.org/health").unwrap();
     Assigned::Known(Assignment {
@@ -110,7 +110,7 @@ pub(super) fn transfer(of: &Snapshot) -> Vec<CoordinatorMessage> {
     ]
 }
 
-/// From revision `prev`, with `upserts`, to what `after` is.
+/// A delta from revision `prev` that results in the assignment `after`.
 pub(super) fn delta(prev: u64, upserts: &[Assigned], removes: &[u8], after: &[Assigned]) -> Delta {
     Delta {
         position: position(prev + 1, after),
@@ -142,7 +142,7 @@ pub(super) fn down() -> Outcome {
     ))
 }
 
-/// A planned run of monitor `n` at `started`.
+/// The result of a scheduled check of monitor `n`.
 pub(super) fn result(n: u8, outcome: Outcome, started: Time) -> CheckResult {
     CheckResult {
         monitor: monitor(n),

@@ -1,7 +1,7 @@
-//! Both ends joined by a wire that keeps its order, stalls, and is cut at any moment.
+//! Tests of both ends over a simulated, ordered connection that can stall or drop at any time.
 //!
-//! The coordinator's side keeps what a store would (`durable`), loses what was on its way to the
-//! disk when it is restarted, and forgets everything when it is restored from an empty backup.
+//! The simulated coordinator keeps committed results (`durable`). It loses pending writes on
+//! restart, and everything when it is restored from an empty backup.
 
 use std::time::Duration;
 

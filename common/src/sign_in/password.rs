@@ -17,10 +17,10 @@ pub struct Password(String);
 /// Why a password cannot be set.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidPassword {
-    /// It is shorter than [`LENGTH_MIN`].
+    /// Shorter than [`LENGTH_MIN`].
     #[error("The password is too short. Use {LENGTH_MIN} to {LENGTH_MAX} characters.")]
     TooShort,
-    /// It is longer than [`LENGTH_MAX`].
+    /// Longer than [`LENGTH_MAX`].
     #[error("The password is too long. Use {LENGTH_MIN} to {LENGTH_MAX} characters.")]
     TooLong,
 }

@@ -1,4 +1,4 @@
-//! Silences as users give them, and what is wrong with one.
+//! Validation of silences, and parsing of their schedules.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,47 +18,46 @@ use crate::status_page::public_text;
 use crate::time::Time;
 use crate::time_input::TimeInput;
 
-/// How long a silence may hold without a break: one that is forgotten must end.
+/// The longest continuous silence, so that a forgotten one ends.
 const LONGEST: Duration = Duration::from_hours(30 * 24);
 /// Longest reason, in characters.
 const REASON_MAX: usize = 200;
 /// Longest announcement, in characters.
 const ANNOUNCEMENT_MAX: usize = 1000;
 
-/// A silence as a user gives it; a text that is not given is empty.
+/// An unvalidated silence. Unspecified strings are empty.
 #[derive(Clone, Debug, Default)]
 pub struct SilenceDraft {
-    /// The name of planned work.
+    /// The name, if this is a maintenance window.
     pub maintenance: Option<String>,
     /// The name of a silence in a configuration file.
     pub name: Option<String>,
-    /// Why.
     pub reason: String,
     /// The text for status pages. When a configuration is applied, `None` keeps the stored text.
     pub announcement: Option<String>,
     /// Monitors and heartbeats by name or id.
     pub monitors: Vec<String>,
-    /// Labels that they must have.
+    /// Labels that the monitors and heartbeats must have.
     pub labels: BTreeMap<String, String>,
-    /// Severities by word.
+    /// Severity names.
     pub severity: Vec<String>,
     /// Channels by name or id.
     pub channels: Vec<String>,
-    /// When it starts: `2027-03-28 02:30` or `22:00`.
+    /// The start time: `2027-03-28 02:30` or `22:00`.
     pub at: String,
     /// `daily` or `weekly`.
     pub every: String,
-    /// When it starts, as a cron expression.
+    /// The start times, as a cron expression.
     pub cron: String,
-    /// How long it holds.
+    /// The duration of each window.
     pub span: Option<Duration>,
-    /// When it ends, as `at`.
+    /// The end time, in the same format as `at`.
     pub until: String,
     /// The zone of all these times.
     pub time_zone: String,
 }
 
-/// A time of day, perhaps with its date.
+/// A local time of day with an optional date.
 #[derive(Clone, Copy)]
 struct Local {
     date: Option<Date>,
@@ -66,21 +65,21 @@ struct Local {
 }
 
 impl SilenceDraft {
-    /// Checks everything at once.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
+    /// All validation errors.
     pub fn check(
         &self,
         names: &impl RouteNames,
         id: SilenceId,
-        by: &str,
+        created_by: &str,
         now: Time,
     ) -> Result<Silence, Problems> {
         let schedule = self
             .resolve(now)
             .and_then(|schedule| self.bounded(schedule, now));
-        self.with_schedule(schedule, names, id, by, now)
+        self.with_schedule(schedule, names, id, created_by, now)
     }
 
     /// Validates everything except the schedule.
@@ -89,14 +88,14 @@ impl SilenceDraft {
         schedule: Result<Schedule, Problems>,
         names: &impl RouteNames,
         id: SilenceId,
-        by: &str,
+        created_by: &str,
         now: Time,
     ) -> Result<Silence, Problems> {
         let mut problems = Problems::none();
-        let [maintenance, name] = [&self.maintenance, &self.name].map(|given| {
-            let given = given.as_ref()?;
-            let invalid = format!("`{given}` is not a valid name");
-            let name = Name::parse(given);
+        let [maintenance, name] = [&self.maintenance, &self.name].map(|raw| {
+            let raw = raw.as_ref()?;
+            let invalid = format!("`{raw}` is not a valid name");
+            let name = Name::parse(raw);
             name.map_err(|error| problems.add("name", invalid, error.to_string()))
                 .ok()
         });
@@ -132,7 +131,7 @@ impl SilenceDraft {
                 channels,
                 schedule,
                 labels: composed_values(self.labels.clone()),
-                created_by: by.to_owned(),
+                created_by: created_by.to_owned(),
                 created_at: now,
                 ended_at: None,
                 project: ProjectId::DEFAULT,
@@ -145,8 +144,8 @@ impl SilenceDraft {
     }
 
     fn announcement(&self, problems: &mut Problems) -> String {
-        let given = self.announcement.as_deref().unwrap_or_default();
-        if given.trim().is_empty() {
+        let raw = self.announcement.as_deref().unwrap_or_default();
+        if raw.trim().is_empty() {
             return String::new();
         }
         if self.maintenance.is_none() {
@@ -162,7 +161,7 @@ impl SilenceDraft {
                 "remove the announcement, or the channels and severities",
             );
         }
-        public_text(given, ANNOUNCEMENT_MAX).unwrap_or_else(|error| {
+        public_text(raw, ANNOUNCEMENT_MAX).unwrap_or_else(|error| {
             let remedy = format!("use plain text of at most {ANNOUNCEMENT_MAX} characters");
             problems.add("announce", error, remedy);
             String::new()
@@ -238,7 +237,7 @@ impl SilenceDraft {
                 ..window
             }),
             (Some(start), _) if has_date => window(start),
-            // Today, unless that is over.
+            // Use today's window, or tomorrow's if that has ended.
             (Some(start), _) => window(start)
                 .filter(|today| today.ends_at > now)
                 .or_else(|| window(start.tomorrow().ok()?)),
@@ -258,7 +257,7 @@ impl SilenceDraft {
         }))
     }
 
-    /// Settings that need, or exclude, each other.
+    /// Checks for missing and conflicting settings.
     fn contradictions(&self) -> Problems {
         let mut problems = Problems::none();
         match (self.span, self.until.is_empty()) {
@@ -304,7 +303,7 @@ impl SilenceDraft {
         }
     }
 
-    /// When it starts again and again, if it does.
+    /// The cron schedule of a recurring silence.
     fn starts(
         &self,
         first: Option<DateTime>,
@@ -336,7 +335,7 @@ impl SilenceDraft {
         .ok()
     }
 
-    /// Refuses what never holds, and what holds for too long.
+    /// Rejects a schedule that is never active, or is active for too long.
     pub(super) fn bounded(
         &self,
         schedule: Option<Schedule>,
@@ -364,7 +363,8 @@ impl SilenceDraft {
     }
 }
 
-/// How long it holds without a break at most, in the year from its first window; windows that touch count as one.
+/// The longest continuous active period in the 400 days from the first window. Adjacent windows
+/// count as one.
 fn longest_run(schedule: &Schedule, now: Time) -> Option<Duration> {
     // More than 30 days of windows that start every minute.
     let mut windows = schedule.windows_after(now).take(50_000).peekable();
@@ -382,26 +382,26 @@ fn longest_run(schedule: &Schedule, now: Time) -> Option<Duration> {
     lengths.max()
 }
 
-fn local(field: &str, given: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {
-    if given.is_empty() {
+fn local(field: &str, raw: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {
+    if raw.is_empty() {
         return None;
     }
-    let text = given.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = raw.split_whitespace().collect::<Vec<_>>().join(" ");
     let dated = |full: DateTime| Local {
         date: Some(full.date()),
         time: full.time(),
     };
-    let read = TimeInput::parse(&text).ok().map(|input| match input {
+    let parsed = TimeInput::parse(&text).ok().map(|input| match input {
         TimeInput::Instant(instant) => dated(zone.to_datetime(instant)),
         TimeInput::Civil(full) => dated(full),
         TimeInput::TimeOfDay(time) => Local { date: None, time },
     });
-    if read.is_none() {
+    if parsed.is_none() {
         problems.add(
             field,
             format!("`{text}` is not a valid time"),
             "use a value such as 22:00 or '2027-03-28 02:30' (midnight is 00:00)",
         );
     }
-    read
+    parsed
 }

@@ -1,8 +1,8 @@
-//! Silences: times in which messages wait. Quiet hours are a silence that repeats, maintenance is one with
-//! a name.
+//! Silences: periods in which notifications are held. Quiet hours are recurring silences, and
+//! maintenance windows are named ones.
 //!
-//! This module says when a silence holds. [`crate::notify::matching`] says for whom, and
-//! [`crate::notify::silenced`] what becomes of the messages.
+//! This module determines when a silence is active. [`crate::notify::matching`] decides what it
+//! matches, and [`crate::notify::silenced`] handles the held notifications.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,66 +22,60 @@ pub use declared::pair_with_stored;
 pub use draft::SilenceDraft;
 pub use schedule::{End, Schedule, Window};
 
-/// Most silences that are kept; beyond them the oldest that is over goes.
+/// The maximum number of stored silences. Above it, the oldest ended one is deleted.
 pub const SILENCES_MAX: usize = 1000;
 
-/// See the module. An empty matcher matches all.
+/// A silence or maintenance window. An empty matcher matches everything.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Silence {
-    /// Its id.
     pub id: SilenceId,
-    /// The name of planned work.
+    /// The name, if this is a maintenance window.
     pub maintenance: Option<Name>,
     /// The name that a configuration file gave to a silence.
     pub name: Option<Name>,
-    /// Why, for people.
     pub reason: String,
     /// The text that status pages show for a maintenance window. It may be empty.
     pub announcement: String,
     /// Monitors and heartbeats, by name.
     pub monitors: Vec<Name>,
-    /// Labels that they must have.
+    /// Labels that the monitors and heartbeats must have.
     pub labels: BTreeMap<String, String>,
-    /// Severities of messages.
+    /// The notification severities to match.
     pub severity: Vec<Severity>,
-    /// Channels.
     pub channels: Vec<ChannelId>,
-    /// When it holds.
     pub schedule: Schedule,
     /// The IANA time zone in which the schedule was specified. `export` writes times in it.
     pub time_zone: String,
-    /// Who made it.
     pub created_by: String,
-    /// When; it holds no earlier.
+    /// The silence is never active before this time.
     pub created_at: Time,
-    /// When it was ended by hand.
+    /// When the silence was ended manually.
     pub ended_at: Option<Time>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
 impl Silence {
-    /// Its windows that end after a time, in order.
+    /// The windows that end after `time`, in order.
     pub fn windows_after(&self, time: Time) -> impl Iterator<Item = Window> {
         let end = self.ended_at.unwrap_or(Time::FAR_FUTURE);
         let windows = self.schedule.windows_after(time.max(self.created_at));
-        let cut = move |window: Window| Window {
+        let clamp = move |window: Window| Window {
             starts_at: window.starts_at.max(self.created_at),
             ends_at: window.ends_at.min(end),
         };
         windows
-            .map(cut)
+            .map(clamp)
             .take_while(move |window| window.starts_at.max(time) < end)
     }
 
-    /// The end of the window that a time lies in.
+    /// The end of the window that contains `time`.
     #[must_use]
     pub fn holds_until(&self, time: Time) -> Option<Time> {
         let next = self.windows_after(time).next()?;
         (next.starts_at <= time).then_some(next.ends_at)
     }
 
-    /// Whether it has held at some time up to `now`.
+    /// Whether the silence has been active at any time up to `now`.
     #[must_use]
     pub fn has_begun(&self, now: Time) -> bool {
         self.windows_after(self.created_at)
@@ -96,13 +90,13 @@ impl Silence {
         self.maintenance.is_some() && self.channels.is_empty() && self.severity.is_empty()
     }
 
-    /// Whether it will never hold again.
+    /// Whether the silence will never be active again.
     #[must_use]
     pub fn is_over(&self, now: Time) -> bool {
         self.windows_after(now).next().is_none()
     }
 
-    /// What people call it: its name, or the random end of its id.
+    /// The display name: the explicit name, or the random suffix of the ID.
     #[must_use]
     pub fn name(&self) -> String {
         let [.., a, b, c, d] = *self.id.as_bytes();

@@ -1,5 +1,7 @@
-//! When a silence holds. Where a local time is missing or comes twice, a window covers both readings: the
-//! planned work of that night must not page, whichever of them its own scheduler takes.
+//! Computes the windows in which a silence is active.
+//!
+//! If a DST change skips or repeats a local time, the window covers both interpretations, because
+//! the scheduler of the planned work may use either.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,30 +13,26 @@ use crate::duration;
 use crate::heartbeat::Cron;
 use crate::time::Time;
 
-/// More than any zone moves its clocks by.
+/// Larger than any DST shift.
 const CLOCK_CHANGE_MAX: Duration = Duration::from_hours(3);
 
-/// A span from its start up to, but not with, its end.
+/// The half-open interval `starts_at..ends_at`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Window {
-    /// Its start.
     pub starts_at: Time,
-    /// Its end.
     pub ends_at: Time,
 }
 
-/// See the module.
+/// A one-time or recurring schedule.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Schedule {
     /// One window.
     Once(Window),
-    /// A window at each time of an expression.
+    /// A window at each occurrence of a cron expression.
     Repeated {
-        /// When they start.
         cron: Cron,
-        /// None starts before this.
+        /// No window starts before this time.
         from: Time,
-        /// When each ends.
         end: End,
     },
 }
@@ -42,9 +40,9 @@ pub enum Schedule {
 /// When a window ends.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum End {
-    /// So long after its start.
+    /// This long after the start.
     After(Duration),
-    /// When clocks next show this.
+    /// At the next occurrence of this local time.
     At(civil::Time),
 }
 
@@ -104,7 +102,7 @@ impl fmt::Display for Schedule {
     }
 }
 
-/// The earlier and the later moment that a local time may mean; mostly the same.
+/// The earliest and latest instant that a local time can denote. They differ only at a DST change.
 pub(super) fn readings(local: DateTime, zone: &TimeZone) -> Option<(Time, Time)> {
     let ambiguous = zone.to_ambiguous_timestamp(local);
     let time = |stamp: jiff::Timestamp| Time::from_millis(stamp.as_millisecond());

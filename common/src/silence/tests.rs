@@ -1,4 +1,4 @@
-//! Windows as people ask for them, also in the nights in which clocks change.
+//! Silence schedules and their validation, including DST changes.
 
 use super::*;
 use crate::duration;

@@ -71,7 +71,6 @@ const HOUR: Duration = Duration::from_hours(1);
 pub struct RecordedResult {
     /// The region of the agent.
     pub region: Region,
-    /// The result.
     pub result: CheckResult,
     /// Whether the agent delivered it only after a reconnection, so that it never was a vote.
     pub backfilled: bool,
@@ -177,16 +176,16 @@ impl Simulation {
         results.append(&mut self.running);
         // The engine receives a result when its check ends.
         let (limit, until) = (self.check_duration_max, self.period.to);
-        let arrival = |one: &RecordedResult| one.result.started + one.result.took.min(limit);
-        results.sort_by_cached_key(|one| (arrival(one), one.result.started, one.result.agent));
+        let arrival = |recorded: &RecordedResult| recorded.result.started + recorded.result.took.min(limit);
+        results.sort_by_cached_key(|recorded| (arrival(recorded), recorded.result.started, recorded.result.agent));
         if batch.to < until {
-            let ended = results.partition_point(|one| arrival(one) < batch.to);
+            let ended = results.partition_point(|recorded| arrival(recorded) < batch.to);
             self.running = results.split_off(ended);
         }
-        for one in &mut results {
-            let at = arrival(one).min(until);
+        for recorded in &mut results {
+            let at = arrival(recorded).min(until);
             self.advance(at);
-            self.receive(one);
+            self.receive(recorded);
         }
     }
 
@@ -259,19 +258,19 @@ impl Simulation {
     /// late result of the check before the edit.
     fn follow_check_edits(&mut self, recorded: &RecordedResult) -> bool {
         let result = &recorded.result;
-        let (meaning, started) = (result.meaning, result.started);
-        let (active, since) = *self.active_check.get_or_insert((meaning, started));
+        let (check_hash, started) = (result.meaning, result.started);
+        let (active, since) = *self.active_check.get_or_insert((check_hash, started));
         let Some(agent) = self.agents.get_mut(&result.agent) else {
             return false;
         };
-        let is_edit = meaning != active;
+        let is_edit = check_hash != active;
         let may_lag = agent.meaning != Some(active) && started < since + PROPAGATION_MAX;
         if is_edit && (recorded.backfilled || may_lag || started < since) {
             return false;
         }
-        agent.meaning = Some(meaning);
+        agent.meaning = Some(check_hash);
         if is_edit {
-            self.active_check = Some((meaning, started));
+            self.active_check = Some((check_hash, started));
             self.agents.values_mut().for_each(Agent::forget_results);
             self.for_both(Replay::discard_votes);
         }

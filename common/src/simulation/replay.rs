@@ -71,15 +71,15 @@ impl Replay {
     }
 
     /// Moves the clock forward, and fires each timer at its exact time.
-    pub(super) fn advance(&mut self, until: Time, to: &Recipients) {
+    pub(super) fn advance(&mut self, until: Time, recipients: &Recipients) {
         while let Some(due) = self.state.next_wake().filter(|&due| due <= until) {
             self.now = self.now.max(due);
-            self.apply(Input::Tick, to);
+            self.apply(Input::Tick, recipients);
         }
         self.now = self.now.max(until);
     }
 
-    pub(super) fn apply(&mut self, input: Input<'_>, to: &Recipients) {
+    pub(super) fn apply(&mut self, input: Input<'_>, recipients: &Recipients) {
         // Only manual actions can be refused, and none is replayed.
         let _ = self.state.on(input, self.now, &mut self.effects);
         if self.effects.is_empty() {
@@ -87,12 +87,12 @@ impl Replay {
         }
         for effect in std::mem::take(&mut self.effects) {
             if let Effect::Transition(mut incident) = effect {
-                self.transition(&mut incident, to);
+                self.transition(&mut incident, recipients);
             }
         }
     }
 
-    pub(super) fn edit(&mut self, settings: &Settings, to: &Recipients) {
+    pub(super) fn edit(&mut self, settings: &Settings, recipients: &Recipients) {
         let (spec, quorum) = (&mut self.monitor.spec, self.outcome.quorum);
         spec.interval = settings.interval;
         spec.regions.clone_from(&settings.regions);
@@ -103,32 +103,32 @@ impl Replay {
         // The monitor may have had fewer regions than today's quorum requires.
         spec.quorum = Quorum::new(quorum, spec.regions.len()).map_or(Policy::All, |_| quorum);
         self.monitor.paused = settings.paused;
-        self.save(to);
+        self.save(recipients);
     }
 
-    pub(super) fn decline(&mut self, region: &Region, to: &Recipients) {
+    pub(super) fn decline(&mut self, region: &Region, recipients: &Recipients) {
         self.declined.push(region.clone());
         let settings = Settings {
             interval: self.monitor.spec.interval,
             regions: self.monitor.spec.regions.clone(),
             paused: self.monitor.paused,
         };
-        self.edit(&settings, to);
+        self.edit(&settings, recipients);
     }
 
-    pub(super) fn resume(&mut self, to: &Recipients) {
+    pub(super) fn resume(&mut self, recipients: &Recipients) {
         if std::mem::take(&mut self.monitor.paused) {
-            self.save(to);
+            self.save(recipients);
         }
     }
 
     /// Has the effect of an edit of the check, whose earlier settings are not stored. Any change of the
     /// check hash discards the votes, so the timeout is changed and restored.
-    pub(super) fn discard_votes(&mut self, to: &Recipients) {
+    pub(super) fn discard_votes(&mut self, recipients: &Recipients) {
         let timeout = self.monitor.spec.timeout;
         for timeout in [timeout + Duration::from_millis(1), timeout] {
             self.monitor.spec.timeout = timeout;
-            self.save(to);
+            self.save(recipients);
         }
     }
 
@@ -139,14 +139,14 @@ impl Replay {
         self.outcome
     }
 
-    fn save(&mut self, to: &Recipients) {
+    fn save(&mut self, recipients: &Recipients) {
         let monitor = self.monitor.clone();
-        self.apply(Input::Saved(&monitor), to);
+        self.apply(Input::Saved(&monitor), recipients);
     }
 
-    fn transition(&mut self, incident: &mut Incident, to: &Recipients) {
+    fn transition(&mut self, incident: &mut Incident, recipients: &Recipients) {
         incident.told = std::mem::take(&mut self.notified);
-        let count = to.count(incident, self.now);
+        let count = recipients.count(incident, self.now);
         if self.now >= self.since {
             self.notifications = self.notifications.saturating_add(count);
         }

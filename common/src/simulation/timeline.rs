@@ -18,7 +18,6 @@ use crate::time::Time;
 /// A period in which an agent was assigned to check the monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Assignment {
-    /// The agent.
     pub agent: AgentId,
     /// The agent's region.
     pub region: Region,
@@ -72,9 +71,9 @@ impl Timeline {
 
 fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Time, Change)> {
     let mut edges = Vec::new();
-    for one in assignments.iter().filter(|one| one.until != Some(one.from)) {
-        edges.push((one.from, true, one));
-        edges.extend(one.until.map(|until| (until, false, one)));
+    for assignment in assignments.iter().filter(|assignment| assignment.until != Some(assignment.from)) {
+        edges.push((assignment.from, true, assignment));
+        edges.extend(assignment.until.map(|until| (until, false, assignment)));
     }
     edges.sort_by_key(|&(at, starts, _)| (at, starts));
 
@@ -83,14 +82,14 @@ fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Tim
     let (mut changes, mut previous) = (Vec::new(), None);
     for group in edges.chunk_by(|a, b| a.0 == b.0) {
         let at = group[0].0;
-        for &(_, starts, one) in group {
+        for &(_, starts, assignment) in group {
             match starts {
-                true => intervals.insert(one.agent, one.interval),
-                false => intervals.remove(&one.agent),
+                true => intervals.insert(assignment.agent, assignment.interval),
+                false => intervals.remove(&assignment.agent),
             };
         }
         let latest = group.iter().rfind(|(_, starts, _)| *starts);
-        let interval = latest.map(|(_, _, one)| one.interval);
+        let interval = latest.map(|(_, _, assignment)| assignment.interval);
         let interval = interval.or_else(|| intervals.values().next().copied());
         let settings = Settings {
             // A pause is an edit. After the last edit, no agents means that all were revoked.
@@ -102,11 +101,11 @@ fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Tim
             previous = Some(settings.clone());
             changes.push((at, Change::Edited(settings)));
         }
-        for &(_, starts, one) in group {
+        for &(_, starts, assignment) in group {
             if starts {
-                changes.push((at, Change::Assigned(one.agent, one.region.clone())));
-            } else if !intervals.contains_key(&one.agent) {
-                changes.push((at, Change::Unassigned(one.agent)));
+                changes.push((at, Change::Assigned(assignment.agent, assignment.region.clone())));
+            } else if !intervals.contains_key(&assignment.agent) {
+                changes.push((at, Change::Unassigned(assignment.agent)));
             }
         }
     }
@@ -117,10 +116,10 @@ fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Tim
 /// agents still counts toward the quorum, so gaps between its assignments are ignored.
 fn memberships(monitor: &Monitor, assignments: &[Assignment]) -> BTreeMap<Region, (Time, Time)> {
     let mut memberships: BTreeMap<Region, (Time, Time)> = BTreeMap::new();
-    for one in assignments {
-        let (from, until) = (one.from, one.until.unwrap_or(one.from));
+    for assignment in assignments {
+        let (from, until) = (assignment.from, assignment.until.unwrap_or(assignment.from));
         let known = memberships
-            .entry(one.region.clone())
+            .entry(assignment.region.clone())
             .or_insert((from, until));
         *known = (known.0.min(from), known.1.max(until));
     }

@@ -1,4 +1,4 @@
-//! Status pages as users give them, and what is wrong with one.
+//! Validation of status pages.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,54 +16,52 @@ use crate::public_url::{BasePath, is_served};
 use crate::server_names;
 use crate::time::Time;
 
-/// Most entries of a page.
+/// The maximum number of entries on a page.
 pub const ENTRIES_MAX: usize = 200;
 /// Longest title, group and public name, in characters.
 const TEXT_MAX: usize = 100;
 const NOTIFY_AFTER_MAX: Duration = Duration::from_hours(24);
-/// What pages stand below, as a proxy may also call the whole coordinator.
+/// The path prefix of status pages, which may also be the coordinator's base path.
 const PAGES: &str = "/status";
 
-/// A status page as a user gives it. What is empty has its default.
+/// An unvalidated status page. Empty fields take their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct StatusPageDraft {
-    /// Its name, as URLs have it.
+    /// The name in URLs.
     pub slug: String,
-    /// What it calls itself.
     pub title: String,
-    /// What it shows: `[GROUP/]NAME[=PUBLIC NAME]`, each a monitor or heartbeat by name or id.
+    /// The entries, as `[GROUP/]NAME[=PUBLIC NAME]`. `NAME` is the name or ID of a monitor or
+    /// heartbeat.
     pub monitors: Vec<String>,
     /// Whether `monitors` may be empty, because the stored page has already lost all its entries.
     pub may_be_empty: bool,
-    /// A picture as a `data:` URL.
+    /// An image as a `data:` URL.
     pub logo: String,
-    /// The colour behind the title.
+    /// The background color of the title.
     pub accent: String,
-    /// The code of its language.
+    /// A language code.
     pub language: String,
-    /// Its own host name.
+    /// The custom domain.
     pub host: String,
     /// Whether visitors can subscribe to updates by email.
     pub subscriptions: bool,
     /// How long an outage must last before subscribers are notified.
     pub notify_after: Option<Duration>,
-    /// The hash of its password.
     pub password: Option<PasswordHash>,
 }
 
-/// An entry as it is written, `[GROUP/]NAME[=PUBLIC NAME]`, in its parts.
+/// The parts of an entry, `[GROUP/]NAME[=PUBLIC NAME]`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct EntryParts<'a> {
-    /// The heading that it stands under.
     pub group: Option<&'a str>,
     /// A monitor or heartbeat, by name or id.
     pub name: &'a str,
-    /// What the public calls it.
+    /// The name shown to visitors.
     pub public: Option<&'a str>,
 }
 
 impl<'a> EntryParts<'a> {
-    /// Takes an entry apart; [`StatusPageDraft::check`] says whether it is one.
+    /// Splits an entry. [`StatusPageDraft::check`] validates the parts.
     #[must_use]
     pub fn of(entry: &'a str) -> Self {
         let (inner, public) = match entry.split_once('=') {
@@ -83,25 +81,25 @@ impl<'a> EntryParts<'a> {
     }
 }
 
-/// What pages may name.
+/// The context for validating a page.
 pub struct Known<'a> {
-    /// The monitor or heartbeat that a name or id means.
+    /// Resolves the name or ID of a monitor or heartbeat.
     pub watched: &'a dyn Fn(&str) -> Option<(MonitorId, Name)>,
-    /// Where people reach the coordinator: its host is no page's.
+    /// The coordinator's public URL, whose host cannot be a custom domain.
     pub public_url: &'a str,
 }
 
 impl StatusPageDraft {
-    /// Checks everything at once. Id, time and version are the caller's.
+    /// Validates the draft. The caller sets the ID, creation time and version.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
-    pub fn check(&self, known: &Known<'_>) -> Result<StatusPage, Problems> {
+    /// All validation errors.
+    pub fn check(&self, context: &Known<'_>) -> Result<StatusPage, Problems> {
         let mut problems = Problems::none();
-        let public_url = Url::parse(known.public_url).ok();
+        let public_url = Url::parse(context.public_url).ok();
         let slug = self.slug(public_url.as_ref(), &mut problems);
         let title = line("title", &self.title, &mut problems);
-        let entries = self.entries(known, &mut problems);
+        let entries = self.entries(context, &mut problems);
         let logo = given(&self.logo).map(|url| Logo::parse(url)?.displayable());
         let logo = noted("logo", logo, "use a valid PNG or SVG file", &mut problems);
         let accent = given(&self.accent).map(Accent::parse);
@@ -149,7 +147,7 @@ impl StatusPageDraft {
                 return None;
             }
         };
-        // Where a proxy cuts off such a path, its page could not be told from one of the dashboard.
+        // With this base path, the page's URL would be indistinguishable from a dashboard page.
         let is_hidden = public_url.is_some_and(|url| BasePath::of(url).to_string() == PAGES)
             && is_served(&format!("/{slug}"));
         if is_hidden {
@@ -159,7 +157,7 @@ impl StatusPageDraft {
         Some(slug)
     }
 
-    fn entries(&self, known: &Known<'_>, problems: &mut Problems) -> Vec<PageEntry> {
+    fn entries(&self, context: &Known<'_>, problems: &mut Problems) -> Vec<PageEntry> {
         let texts = self.monitors.iter().map(|text| text.trim());
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
         if texts.is_empty() && !self.may_be_empty {
@@ -175,7 +173,7 @@ impl StatusPageDraft {
         let mut names = BTreeSet::new();
         let mut follows_public_name = false;
         let entries = texts.into_iter().filter_map(|text| {
-            let entry = entry(text, follows_public_name, known, problems);
+            let entry = entry(text, follows_public_name, context, problems);
             follows_public_name = text.contains('=');
             let entry = entry?;
             if !names.insert((entry.group.clone(), entry.name.clone())) {
@@ -219,7 +217,7 @@ impl StatusPageDraft {
     }
 }
 
-/// That another page has the same host name.
+/// Returns a problem if another page uses the same custom domain.
 #[must_use]
 pub fn host_taken<'a>(
     page: &StatusPage,
@@ -239,7 +237,7 @@ pub fn host_taken<'a>(
 fn entry(
     text: &str,
     follows_public_name: bool,
-    known: &Known<'_>,
+    context: &Known<'_>,
     problems: &mut Problems,
 ) -> Option<PageEntry> {
     let parts = EntryParts::of(text);
@@ -247,12 +245,12 @@ fn entry(
         parts.group.map(|group| label(text, group, problems)),
         parts.public.map(|public| label(text, public, problems)),
     );
-    let Some((watched, name)) = (known.watched)(parts.name) else {
+    let Some((watched, name)) = (context.watched)(parts.name) else {
         let remedy = if parts.name.contains(',') {
             // Only a flag takes commas between entries; files and the form do not.
             "use a list with one entry per line, without commas".to_owned()
-        } else if let Some((_, meant)) = (known.watched)(&parts.name.to_lowercase()) {
-            format!("did you mean `{meant}`?")
+        } else if let Some((_, suggestion)) = (context.watched)(&parts.name.to_lowercase()) {
+            format!("did you mean `{suggestion}`?")
         } else if follows_public_name {
             "check the spelling, or create it first (on the command line, write a comma in a public \
              name as `\\,`)"
@@ -272,14 +270,15 @@ fn entry(
     })
 }
 
-/// A group or public name of an entry.
+/// Validates an entry's group or public name.
 fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
-    // Badges and headings go by it: a no-break space from a web page is a blank like any other.
+    // Badges and headings match on this text, so normalize whitespace such as pasted no-break
+    // spaces.
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let text = composed(&text);
-    let fits =
+    let is_valid =
         (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
-    if !fits {
+    if !is_valid {
         let message = format!("`{}` is not a valid entry", cut(entry));
         let remedy = format!(
             "use [GROUP/]NAME[=PUBLIC NAME]; the group and public name must have 1 to {TEXT_MAX} \
@@ -287,14 +286,14 @@ fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
         );
         problems.add("monitors", message, remedy);
     }
-    fits.then(|| text.into_owned())
+    is_valid.then(|| text.into_owned())
 }
 
 fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
     let text = composed(text.trim());
-    let fits =
+    let is_valid =
         (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
-    if !fits {
+    if !is_valid {
         let message = match text.is_empty() {
             true => "is required".to_owned(),
             false => format!(
@@ -305,7 +304,7 @@ fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
         let remedy = format!("use 1 to {TEXT_MAX} characters on a single line");
         problems.add(field, message, remedy);
     }
-    fits.then(|| text.into_owned())
+    is_valid.then(|| text.into_owned())
 }
 
 fn given(text: &str) -> Option<&str> {
@@ -314,12 +313,12 @@ fn given(text: &str) -> Option<&str> {
 
 fn noted<T, E: ToString>(
     field: &str,
-    read: Option<Result<T, E>>,
+    parsed: Option<Result<T, E>>,
     remedy: &str,
     problems: &mut Problems,
 ) -> Option<T> {
-    let read = read?;
-    read.map_err(|error| problems.add(field, error.to_string(), remedy))
+    let parsed = parsed?;
+    parsed.map_err(|error| problems.add(field, error.to_string(), remedy))
         .ok()
 }
 

@@ -1,4 +1,4 @@
-//! How a page looks beside its content: logo, colour, language.
+//! The appearance of a status page: logo, accent color and language.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,30 +10,25 @@ use crate::problem::InvalidWord;
 
 /// Largest logo, in bytes.
 pub const LOGO_MAX: usize = 100_000;
-/// Contrast that text needs to be read with ease (WCAG 2, level AA).
+/// The minimum contrast ratio of text (WCAG 2, level AA).
 const CONTRAST_MIN: f64 = 4.5;
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n";
 
-/// A picture. It is shown as an image only, in which no script runs.
+/// A logo. It is only ever displayed as an image, so its scripts do not run.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Logo {
-    /// What it is.
     pub kind: LogoKind,
-    /// The file.
     pub bytes: Arc<[u8]>,
 }
 
-/// What sort of picture it is.
+/// The image format of a logo.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogoKind {
-    /// PNG.
     Png,
-    /// SVG.
     Svg,
 }
 
 impl LogoKind {
-    /// Its media type.
     #[must_use]
     pub const fn media_type(self) -> &'static str {
         match self {
@@ -44,10 +39,10 @@ impl LogoKind {
 }
 
 impl Logo {
-    /// Takes a file, whatever it is called.
+    /// Detects the format from the file's contents.
     ///
     /// # Errors
-    /// It is too large, or neither PNG nor SVG.
+    /// The file is too large, or neither PNG nor SVG.
     pub fn of(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() > LOGO_MAX {
             let kilobytes = bytes.len().div_ceil(1000);
@@ -72,10 +67,10 @@ impl Logo {
         })
     }
 
-    /// Reads a picture that is written as a `data:` URL.
+    /// Parses a base64 `data:` URL.
     ///
     /// # Errors
-    /// It is none, or no logo.
+    /// The URL is malformed or does not contain a valid logo.
     pub fn parse(url: &str) -> Result<Self, String> {
         let data = url.trim().strip_prefix("data:");
         let data = data.and_then(|data| data.split_once(";base64,"));
@@ -84,7 +79,7 @@ impl Logo {
         Self::of(&bytes.map_err(|_| "the base64 data is invalid")?)
     }
 
-    /// The picture as a `data:` URL.
+    /// The logo as a `data:` URL.
     #[must_use]
     pub fn data_url(&self) -> String {
         let (kind, data) = (self.kind.media_type(), STANDARD.encode(&self.bytes));
@@ -92,26 +87,26 @@ impl Logo {
     }
 }
 
-/// A colour on which white text is easy to read.
+/// A background color with enough contrast for white text.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Accent([u8; 3]);
 
-/// A text that is no such colour.
+/// Why an accent color is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidAccent {
-    /// It is no colour.
+    /// Not a hexadecimal color.
     #[error("`{0}` is not a valid color; use '#RRGGBB', such as '#1f5f8b'")]
     Format(String),
-    /// White text on it is hard to read; this shade of it would do.
+    /// Too light for white text. Contains a darker shade to suggest.
     #[error("the color has too little contrast with white text; use a darker one, such as '{0}'")]
     Light(Accent),
 }
 
 impl Accent {
-    /// Reads `#RRGGBB` or `#RGB`, also without `#`.
+    /// Parses `#RRGGBB` or `#RGB`. The `#` is optional.
     ///
     /// # Errors
-    /// It is no colour, or too light.
+    /// The color is malformed or too light.
     pub fn parse(text: &str) -> Result<Self, InvalidAccent> {
         let text = text.trim();
         let digits = text.strip_prefix('#').unwrap_or(text);
@@ -119,14 +114,14 @@ impl Accent {
             .chars()
             .map(|c| u8::try_from(c.to_digit(16)?).ok())
             .collect();
-        let colour = match digits.as_deref() {
+        let color = match digits.as_deref() {
             Some(&[r, g, b]) => Self([r * 17, g * 17, b * 17]),
             Some(&[r, s, g, h, b, c]) => Self([r * 16 + s, g * 16 + h, b * 16 + c]),
             _ => return Err(InvalidAccent::Format(text.chars().take(20).collect())),
         };
-        match colour.is_dark() {
-            true => Ok(colour),
-            false => Err(InvalidAccent::Light(colour.darkened())),
+        match color.is_dark() {
+            true => Ok(color),
+            false => Err(InvalidAccent::Light(color.darkened())),
         }
     }
 
@@ -144,7 +139,7 @@ impl Accent {
         0.2126 * r + 0.7152 * g + 0.0722 * b
     }
 
-    /// The lightest shade of it that is dark enough, in steps of a hundredth.
+    /// The lightest shade with enough contrast, in steps of 1%.
     fn darkened(self) -> Self {
         let shade = |percent: u16| {
             let part = |part: u8| u8::try_from(u16::from(part) * percent / 100).unwrap_or(part);
@@ -165,21 +160,16 @@ impl fmt::Display for Accent {
 /// The language of a page.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Language {
-    /// English.
     #[default]
     English,
-    /// German.
     German,
-    /// French.
     French,
-    /// Spanish.
     Spanish,
-    /// Chinese, in simplified characters.
+    /// Simplified Chinese.
     Chinese,
 }
 
 impl Language {
-    /// All of them.
     pub const ALL: [Self; 5] = [
         Self::English,
         Self::German,
@@ -188,7 +178,7 @@ impl Language {
         Self::Chinese,
     ];
 
-    /// Its code, as browsers know it.
+    /// The BCP 47 language tag.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -206,7 +196,7 @@ impl std::str::FromStr for Language {
 
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         let mut all = Self::ALL.into_iter();
-        let found = all.find(|one| one.as_str().eq_ignore_ascii_case(text.trim()));
+        let found = all.find(|language| language.as_str().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| InvalidWord {
             value: text.to_owned(),
             allowed: "en, de, fr, es or zh",

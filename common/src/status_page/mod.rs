@@ -1,13 +1,11 @@
-//! Public status pages: what an operator's customers see of monitors and heartbeats.
+//! Public status pages: their configuration, validation and overall status, but not their
+//! rendering.
 //!
-//! | public                                             | never                                   |
-//! |----------------------------------------------------|-----------------------------------------|
-//! | the title, groups, public names, times, posts      | targets, reasons, labels, inner names   |
+//! A page publishes its title, groups, public names, times and posts. It never publishes targets,
+//! reasons, labels or internal names.
 //!
-//! A public name stays as it was saved when its monitor is renamed: customers know it, and badges on
-//! other sites name it.
-//!
-//! This module decides what a page may be and how it stands as a whole. It does not say how it looks.
+//! Renaming a monitor does not change its public name, because customers and badges on other sites
+//! rely on it.
 
 use std::time::Duration;
 
@@ -42,21 +40,18 @@ pub const NOTIFY_AFTER_DEFAULT: Duration = Duration::from_mins(5);
 /// A status page as it is stored, without its posts.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct StatusPage {
-    /// Its id.
     pub id: StatusPageId,
-    /// Its name, which its URL ends with.
+    /// The last segment of the page's URL.
     pub slug: Slug,
-    /// What it calls itself.
     pub title: String,
-    /// What it shows, in this order.
+    /// In display order.
     pub entries: Vec<PageEntry>,
-    /// A picture before the title.
     pub logo: Option<Logo>,
-    /// The colour behind the title.
+    /// The background color of the title.
     pub accent: Option<Accent>,
-    /// The language of all that Vigilmon writes on it.
+    /// The language of the built-in texts.
     pub language: Language,
-    /// A host name that shows this page and nothing else.
+    /// A custom domain that serves only this page.
     pub host: Option<String>,
     /// Whether visitors can subscribe to updates by email.
     pub subscriptions: bool,
@@ -64,29 +59,27 @@ pub struct StatusPage {
     pub notify_after: Duration,
     /// The hash of the password that visitors must enter. `None` for a public page.
     pub password: Option<PasswordHash>,
-    /// The number of its newest post, also where that was taken back.
+    /// The number of the newest post, even if it was deleted.
     pub posted: u64,
-    /// When it was first saved.
     pub created_at: Time,
-    /// Grows with every save.
+    /// Incremented on every save.
     pub version: u64,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
 /// A monitor or heartbeat on a page.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PageEntry {
-    /// Which.
+    /// The monitor or heartbeat.
     pub watched: MonitorId,
-    /// The heading that it stands under; empty: none.
+    /// The group heading. Empty if ungrouped.
     pub group: String,
-    /// What the public calls it.
+    /// The name shown to visitors.
     pub name: String,
 }
 
 impl StatusPage {
-    /// The monitors and heartbeats that it shows, in their order.
+    /// The IDs of the entries, in display order.
     #[must_use]
     pub fn watched(&self) -> Vec<MonitorId> {
         self.entries.iter().map(|entry| entry.watched).collect()
@@ -108,17 +101,16 @@ impl StatusPage {
         }
     }
 
-    /// Where it is seen: at its own host name where it has one, by the scheme and port of the coordinator's
-    /// public URL.
+    /// The page's URL. A custom domain uses the scheme and port of the coordinator's public URL.
     #[must_use]
     pub fn url(&self, public_url: &str) -> String {
-        let own = self.host.as_ref().and_then(|host| {
+        let custom = self.host.as_ref().and_then(|host| {
             let mut url = Url::parse(public_url).ok()?;
             url.set_host(Some(host)).ok()?;
             url.set_path("/");
             Some(url.into())
         });
-        own.unwrap_or_else(|| format!("{}/status/{}", public_url.trim_end_matches('/'), self.slug))
+        custom.unwrap_or_else(|| format!("{}/status/{}", public_url.trim_end_matches('/'), self.slug))
     }
 }
 
@@ -126,32 +118,32 @@ impl StatusPage {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Slug(String);
 
-/// A text that cannot be the name of a page.
+/// An invalid page name.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use 1 to {SLUG_MAX} characters from a-z, 0-9 and -, such as {0}")]
 pub struct InvalidSlug(String);
 
 impl Slug {
-    /// Checks and takes a name.
+    /// Validates a page name.
     ///
     /// # Errors
-    /// It has other characters, none, or too many. The message has one that is like it.
+    /// The name is empty, too long or has invalid characters. The error suggests a similar valid
+    /// name.
     pub fn parse(text: &str) -> Result<Self, InvalidSlug> {
         let text = text.trim();
         let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         if (1..=SLUG_MAX).contains(&text.len()) && text.chars().all(fits) {
             return Ok(Self(text.to_owned()));
         }
-        let like: String = text.to_lowercase().chars().take(SLUG_MAX).collect();
-        let words = like.split(|c| !fits(c)).filter(|word| !word.is_empty());
-        let like = words.collect::<Vec<_>>().join("-");
-        Err(InvalidSlug(match like.as_str() {
+        let suggestion: String = text.to_lowercase().chars().take(SLUG_MAX).collect();
+        let words = suggestion.split(|c| !fits(c)).filter(|word| !word.is_empty());
+        let suggestion = words.collect::<Vec<_>>().join("-");
+        Err(InvalidSlug(match suggestion.as_str() {
             "" => "acme".to_owned(),
-            _ => like,
+            _ => suggestion,
         }))
     }
 
-    /// The name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

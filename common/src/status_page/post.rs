@@ -1,12 +1,12 @@
-//! Posts: what the operator tells the readers of a page.
+//! Posts: the updates that an operator publishes on a status page.
 //!
-//! Posts up to one that says `resolved` are one notice. Until then it is open, and the page never
-//! says that all is well.
+//! Consecutive posts up to a `resolved` one form a notice. While a notice is open, the page is
+//! never shown as operational.
 
 use crate::name::composed;
 use crate::time::Time;
 
-/// Posts that are kept of a page; older ones go.
+/// The number of posts kept per page. Older ones are deleted.
 pub const POSTS_MAX: usize = 100;
 /// Longest text of a post, in characters.
 pub const TEXT_MAX: usize = 4_000;
@@ -14,31 +14,29 @@ pub const TEXT_MAX: usize = 4_000;
 /// A post on a page.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Post {
-    /// Its number on its page, from 1.
+    /// Ascending within the page, from 1.
     pub number: u64,
-    /// When it was written.
+    /// The publication time.
     pub at: Time,
-    /// How far the matter is.
     pub status: PostStatus,
     /// Plain text; [`parts`](super::parts) finds its links.
     pub text: String,
 }
 
-/// How far a matter is.
+/// The stage of the problem that a post describes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum PostStatus {
-    /// Something is wrong, nobody knows yet why.
+    /// The cause is not known yet.
     Investigating,
     /// The cause is known.
     Identified,
-    /// It was mended, and is being watched.
+    /// A fix is in place and is being monitored.
     Monitoring,
-    /// It is over.
     Resolved,
 }
 
 impl PostStatus {
-    /// All of them, in the order in which they come.
+    /// All statuses, in their usual order.
     pub const ALL: [Self; 4] = [
         Self::Investigating,
         Self::Identified,
@@ -46,7 +44,7 @@ impl PostStatus {
         Self::Resolved,
     ];
 
-    /// The word for it in all interfaces.
+    /// The name in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -58,7 +56,7 @@ impl PostStatus {
     }
 }
 
-/// The notices that posts are, the newest first; each in the order in which it was written.
+/// Groups posts into notices, newest notice first. The posts of each are in chronological order.
 #[must_use]
 pub fn notices(posts: &[Post]) -> Vec<&[Post]> {
     let mut notices: Vec<_> = posts.split_inclusive(is_end).collect();
@@ -66,7 +64,7 @@ pub fn notices(posts: &[Post]) -> Vec<&[Post]> {
     notices
 }
 
-/// The notice that is not over.
+/// The unresolved notice, if any.
 #[must_use]
 pub fn open_notice(posts: &[Post]) -> Option<&[Post]> {
     let open = posts.rsplit(is_end).next();
@@ -77,30 +75,30 @@ fn is_end(post: &Post) -> bool {
     post.status == PostStatus::Resolved
 }
 
-/// The text of a post as it is kept: line ends are plain, white space around it is none of it.
+/// Validates and trims the text of a post, and normalizes its line endings.
 ///
 /// # Errors
-/// What is wrong with it.
-pub fn text(given: &str) -> Result<String, String> {
-    public_text(given, TEXT_MAX)
+/// The text is empty, too long or contains a control character.
+pub fn text(input: &str) -> Result<String, String> {
+    public_text(input, TEXT_MAX)
 }
 
 /// Like [`text`], with a limit of `max` characters.
-pub(crate) fn public_text(given: &str, max: usize) -> Result<String, String> {
-    let text = given.replace("\r\n", "\n").replace('\r', "\n");
+pub(crate) fn public_text(input: &str, max: usize) -> Result<String, String> {
+    let text = input.replace("\r\n", "\n").replace('\r', "\n");
     let text = composed(text.trim()).into_owned();
     let count = text.chars().count();
-    let odd = text
+    let control = text
         .chars()
         .find(|c| c.is_control() && !matches!(c, '\n' | '\t'));
-    match (count, odd) {
+    match (count, control) {
         (0, _) => Err("is empty".to_owned()),
         _ if count > max => Err(format!(
             "is too long ({count} characters; the limit is {max})"
         )),
-        (_, Some(odd)) => Err(format!(
+        (_, Some(control)) => Err(format!(
             "contains the control character U+{:04X}, which cannot be displayed",
-            u32::from(odd)
+            u32::from(control)
         )),
         _ => Ok(text),
     }

@@ -6,17 +6,15 @@ use crate::uptime::{Span, Spans};
 /// The status of an entry or a page. A greater value is worse.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum PublicStatus {
-    /// It works.
     Up,
-    /// It is paused or cannot be evaluated.
+    /// Paused, or cannot be evaluated.
     Unknown,
-    /// It is down or degraded during a maintenance window.
+    /// Down or degraded during a maintenance window.
     Maintenance,
-    /// It is slow, or the page has an open notice.
+    /// Slow, or the page has an open notice.
     Degraded,
     /// Some entries are down, but not all. Only pages have this status.
     Partial,
-    /// It does not work.
     Down,
 }
 
@@ -53,9 +51,7 @@ impl PublicStatus {
 /// The public status of a monitor or heartbeat, and its start.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Standing {
-    /// The status.
     pub status: PublicStatus,
-    /// When it began.
     pub since: Time,
 }
 

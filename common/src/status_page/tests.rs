@@ -1,4 +1,4 @@
-//! What a page may be, and how it stands.
+//! Validation, overall status and posts of status pages.
 
 use PublicStatus::{Degraded, Down, Partial, Unknown, Up};
 

@@ -31,7 +31,7 @@ impl Default for MinFree {
     }
 }
 
-/// A text that is not a [`MinFree`].
+/// An invalid [`MinFree`] value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use 0% to {MAX_PERCENT}%, or a size such as 500MB or 20GB")]
 pub struct InvalidMinFree;

@@ -42,7 +42,6 @@ fn cause(summary: String, affected: Vec<String>, since: Time) -> Cause {
 pub struct Outage {
     /// The ID of its incident.
     pub id: IncidentId,
-    /// When it began.
     pub since: Time,
 }
 
@@ -63,8 +62,8 @@ impl Outage {
         let cause = cause(summary, Vec::new(), self.since);
         let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
         incident.id = self.id;
-        let rows = immediate_rows(&mut incident, routing, now);
-        (incident, rows)
+        let entries = immediate_rows(&mut incident, routing, now);
+        (incident, entries)
     }
 }
 
@@ -85,9 +84,9 @@ pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) ->
 }
 
 fn immediate_rows(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<Row> {
-    let mut rows = plan(incident, &[], routing, now, &mut || 0);
-    rows.retain(|row| row.state == RowState::Pending && !row.is_waiting());
-    rows
+    let mut entries = plan(incident, &[], routing, now, &mut || 0);
+    entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
+    entries
 }
 
 impl Snapshot {

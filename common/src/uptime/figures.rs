@@ -1,4 +1,4 @@
-//! Figures: how much of a span was observed, and how much of that was up.
+//! Uptime statistics: observed time, downtime, percentages and outages.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,14 +7,14 @@ use super::{Span, Spans};
 use crate::id::IncidentId;
 use crate::time::Time;
 
-/// How much of a span was observed, and how much of that was down.
+/// The uptime statistics of one period.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Uptime {
-    /// What it is about.
+    /// The period measured.
     pub span: Span,
     /// How much of the span was observed.
     pub observed: Duration,
-    /// How much of that was down.
+    /// The observed downtime.
     pub down: Duration,
     /// The time in maintenance windows, which is never part of `observed`.
     pub maintenance: Duration,
@@ -23,30 +23,31 @@ pub struct Uptime {
 }
 
 impl Uptime {
-    /// Measures a span: what was observed is what ran and could be judged. All sums are of whole
-    /// milliseconds, so that no figure is above 100 % or below 0. `unjudged` includes `maintenance`.
+    /// Time is observed if the engine ran and the monitor could be evaluated. Sums use whole
+    /// milliseconds, so percentages stay within 0 to 100. `unevaluated` includes `maintenance`.
     pub(super) fn measure(
         span: Span,
         ran: &Spans,
-        unjudged: &Spans,
+        unevaluated: &Spans,
         maintenance: &Spans,
         down: &Spans,
         outages: usize,
     ) -> Self {
-        // Lists ask for this in each row. Of what ran there is a span a restart, of the others few.
-        let unobserved: Duration = unjudged.within(span).map(|one| ran.covered(one)).sum();
-        let down = down.within(span).flat_map(|one| ran.within(one));
-        let judged = |span: Span| span.length() - unjudged.covered(span);
+        // Lists call this for every row. `ran` has one span per restart, so iterate over the
+        // smaller sets.
+        let unobserved: Duration = unevaluated.within(span).map(|part| ran.covered(part)).sum();
+        let down = down.within(span).flat_map(|part| ran.within(part));
+        let evaluated_time = |span: Span| span.length() - unevaluated.covered(span);
         Self {
             span,
             observed: ran.covered(span) - unobserved,
-            down: down.map(judged).sum(),
+            down: down.map(evaluated_time).sum(),
             maintenance: maintenance.covered(span),
             outages,
         }
     }
 
-    /// The share of what was observed in which it was not down; `None` where nothing was.
+    /// The share of the observed time that was not down. `None` if nothing was observed.
     #[must_use]
     pub fn uptime(&self) -> Option<Percent> {
         Percent::of(self.observed.saturating_sub(self.down), self.observed)
@@ -60,14 +61,14 @@ impl Uptime {
     }
 }
 
-/// How a monitor or heartbeat fared day by day.
+/// The daily uptime of a monitor or heartbeat.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Daily {
     /// All days together.
     pub whole: Uptime,
-    /// Each day by UTC, the oldest first. One from before it existed is empty.
+    /// One entry per UTC day, oldest first. Days before the monitor's creation are empty.
     pub days: Vec<Uptime>,
-    /// When it was down, the newest first.
+    /// Newest first.
     pub outages: Vec<Outage>,
     /// The uninterrupted periods of those outages, oldest first.
     pub periods: Vec<OutagePeriod>,
@@ -77,11 +78,9 @@ pub struct Daily {
 /// and widens again, or outlasts a window that began during it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct OutagePeriod {
-    /// The incident.
     pub incident: IncidentId,
     /// Its position among the periods of the incident, from 1.
     pub number: usize,
-    /// The start.
     pub from: Time,
     /// The end, or `None` while the period lasts.
     pub to: Option<Time>,
@@ -90,8 +89,7 @@ pub struct OutagePeriod {
 }
 
 impl Daily {
-    /// The share of the last so many days in which it was up, today among them; `None` where nothing was
-    /// observed.
+    /// The uptime over the last `days` days, including today. `None` if nothing was observed.
     #[must_use]
     pub fn uptime(&self, days: usize) -> Option<Percent> {
         let days = || self.days.iter().rev().take(days);
@@ -101,26 +99,23 @@ impl Daily {
     }
 }
 
-/// A time in which something was down, as one incident says.
+/// The downtime of one incident.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Outage {
-    /// The incident.
     pub incident: IncidentId,
-    /// When it began.
     pub from: Time,
-    /// When it ended; `None` while it lasts.
+    /// `None` while ongoing.
     pub to: Option<Time>,
-    /// How long it was down, observed or not, as its incident says.
+    /// The incident's downtime, including unobserved time.
     pub down: Duration,
 }
 
-/// A share in hundredths of a percent, rounded down: what was down for a moment was never up for
-/// 100 %.
+/// A percentage in hundredths, rounded down so that any downtime yields less than 100%.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Percent(u16);
 
 impl Percent {
-    /// All of it.
+    /// 100%.
     pub const ALL: Self = Self(10_000);
 
     pub(super) fn of(part: Duration, whole: Duration) -> Option<Self> {

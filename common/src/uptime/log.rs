@@ -1,4 +1,5 @@
-//! The log of marks and outages in memory: made of what is stored, and asked for figures.
+//! The in-memory uptime log, built from stored marks and incidents. It also computes each minute's
+//! new marks.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -9,83 +10,82 @@ use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
 use crate::time::Time;
 
-/// See the module.
+/// When the engine ran, and when each monitor was down or could not be evaluated.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct UptimeLog {
     /// When the engine ran.
     ran: Spans,
     pub(super) past: HashMap<MonitorId, Past>,
-    /// When a minute was last marked since the start.
+    /// The time of the latest mark since startup.
     last: Option<Time>,
 }
 
-/// What is known of a monitor or heartbeat.
+/// The uptime history of one monitor or heartbeat.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Past {
     pub(super) unjudged: Spans,
-    /// Since when it cannot be judged.
+    /// The start of the ongoing unevaluated period.
     pub(super) unjudged_since: Option<Time>,
-    /// Their ends, by their begins: those of a site that goes up and down all the time are many.
+    /// End times, keyed by start and incident. A flapping monitor can have many.
     pub(super) outages: BTreeMap<(Time, IncidentId), Option<Time>>,
 }
 
-/// Whether a monitor or heartbeat can be judged now.
+/// Whether a monitor or heartbeat can currently be evaluated.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Judged {
-    /// It can.
     Yes,
-    /// It cannot, since then.
+    /// Not evaluated since this time.
     NotSince(Time),
 }
 
 impl UptimeLog {
-    /// Takes a mark that is stored. Taken twice it changes nothing.
+    /// Applies a stored mark. Idempotent.
     pub fn take(&mut self, mark: &Mark) {
         let Mark { what, from, to } = *mark;
         let span = to.map(|to| Span { from, to });
         match what {
             Marked::Running => span.into_iter().for_each(|span| self.ran.add(span)),
             Marked::Unjudged(id) => {
-                let past = self.past.entry(id).or_default();
+                let history = self.past.entry(id).or_default();
                 match span {
-                    None => past.unjudged_since = Some(from),
+                    None => history.unjudged_since = Some(from),
                     Some(span) => {
-                        past.unjudged.add(span);
-                        past.unjudged_since = past.unjudged_since.filter(|since| *since != from);
+                        history.unjudged.add(span);
+                        history.unjudged_since = history.unjudged_since.filter(|since| *since != from);
                     }
                 }
             }
             Marked::Down(id, incident) => {
-                let past = self.past.entry(id).or_default();
-                past.outages.insert((from, incident), to);
+                let history = self.past.entry(id).or_default();
+                history.outages.insert((from, incident), to);
             }
         }
     }
 
-    /// An incident stands so now.
+    /// Replaces an incident's outages with those of its current state.
     pub fn incident(&mut self, incident: &Incident) {
         let Subject::Monitor(facts) = &incident.subject else {
             return;
         };
-        if let Some(past) = self.past.get_mut(&facts.id) {
-            past.outages.retain(|(_, id), _| *id != incident.id);
+        if let Some(history) = self.past.get_mut(&facts.id) {
+            history.outages.retain(|(_, id), _| *id != incident.id);
         }
         for outage in outages(incident) {
             self.take(&outage);
         }
     }
 
-    /// What the present minute adds: to be stored, and then given to [`Self::marked`]. `all` has
-    /// every monitor and heartbeat that exists.
+    /// The marks for the current minute. Store them, then pass them to [`Self::marked`]. `all` must
+    /// contain every existing monitor and heartbeat.
     #[must_use]
     pub fn marks(&self, all: &HashMap<MonitorId, Judged>, now: Time) -> Vec<Mark> {
         let mut marks = vec![self.running(minute(now))];
         marks.extend(
             all.iter()
-                .filter_map(|(id, judged)| self.change(*id, *judged, now)),
+                .filter_map(|(id, evaluation)| self.change(*id, *evaluation, now)),
         );
-        let gone = self.past.keys().filter(|id| !all.contains_key(id));
-        marks.extend(gone.filter_map(|id| self.change(*id, Judged::Yes, now)));
+        let removed = self.past.keys().filter(|id| !all.contains_key(id));
+        marks.extend(removed.filter_map(|id| self.change(*id, Judged::Yes, now)));
         marks
     }
 
@@ -96,13 +96,14 @@ impl UptimeLog {
         let Some(last) = self.last else {
             return Vec::new();
         };
-        let evaluated = all.iter().filter(|(_, judged)| **judged == Judged::Yes);
+        let evaluated = all.iter().filter(|(_, evaluation)| **evaluation == Judged::Yes);
         evaluated
-            .filter_map(|(id, judged)| self.change(*id, *judged, last))
+            .filter_map(|(id, evaluation)| self.change(*id, *evaluation, last))
             .collect()
     }
 
-    /// What [`Self::marks`] gave is stored. What is gone, or older than is asked for, is forgotten.
+    /// Applies the stored result of [`Self::marks`], and prunes removed monitors and expired
+    /// history.
     pub fn marked(&mut self, marks: &[Mark], all: &HashMap<MonitorId, Judged>, now: Time) {
         for mark in marks {
             self.take(mark);
@@ -110,16 +111,16 @@ impl UptimeLog {
         self.last = Some(now);
         let oldest = now - IN_MEMORY;
         self.ran.forget_before(oldest);
-        self.past.retain(|id, past| {
-            past.unjudged.forget_before(oldest);
-            past.outages.retain(|_, to| to.is_none_or(|to| to > oldest));
-            // What is new may have gone down while the marks were stored.
-            let is_known = all.contains_key(id) || past.outages.values().any(Option::is_none);
-            is_known && !past.is_empty()
+        self.past.retain(|id, history| {
+            history.unjudged.forget_before(oldest);
+            history.outages.retain(|_, to| to.is_none_or(|to| to > oldest));
+            // A monitor may have been added and gone down while the marks were being stored.
+            let is_known = all.contains_key(id) || history.outages.values().any(Option::is_none);
+            is_known && !history.is_empty()
         });
     }
 
-    /// The mark of an hour with this minute in it.
+    /// The current hour's `Running` mark, extended to include `minute`.
     fn running(&self, minute: Time) -> Mark {
         let mut ran = Span {
             from: minute,
@@ -137,18 +138,18 @@ impl UptimeLog {
         }
     }
 
-    /// What is to be marked of a monitor or heartbeat that stands so: that it cannot be judged any
-    /// more, or can be again.
-    pub(super) fn change(&self, id: MonitorId, judged: Judged, now: Time) -> Option<Mark> {
-        let known = self.past.get(&id).and_then(|past| past.unjudged_since);
-        let (from, to) = match (known, judged) {
+    /// The mark that starts or ends an unevaluated period, if the monitor's state has changed.
+    pub(super) fn change(&self, id: MonitorId, evaluation: Judged, now: Time) -> Option<Mark> {
+        let known = self.past.get(&id).and_then(|history| history.unjudged_since);
+        let (from, to) = match (known, evaluation) {
             (Some(since), Judged::Yes) => {
-                // At some time since the last mark; what was down right then must not be missed.
+                // Evaluation resumed after the last mark. Assume the earliest time, so that no
+                // downtime is missed.
                 let last = self.last.filter(|last| *last <= now).unwrap_or(now);
                 (since, Some(last.max(since)))
             }
             (None, Judged::NotSince(since)) => {
-                // At the last mark it could be judged, or was not there.
+                // At the last mark, the monitor was evaluated or did not exist.
                 let last = self.last.unwrap_or(since);
                 (since.max(last).min(now), None)
             }
@@ -161,15 +162,15 @@ impl UptimeLog {
     /// A copy that contains only these monitors and heartbeats.
     #[must_use]
     pub fn excerpt(&self, ids: &[MonitorId]) -> Self {
-        let past = |id: &MonitorId| Some((*id, self.past.get(id)?.clone()));
+        let history = |id: &MonitorId| Some((*id, self.past.get(id)?.clone()));
         Self {
             ran: self.ran.clone(),
-            past: ids.iter().filter_map(past).collect(),
+            past: ids.iter().filter_map(history).collect(),
             last: self.last,
         }
     }
 
-    /// The same with marks from further back.
+    /// A copy that also includes older marks.
     #[must_use]
     pub fn with(&self, older: &[Mark]) -> Self {
         let mut log = self.clone();
@@ -177,12 +178,12 @@ impl UptimeLog {
         log
     }
 
-    /// To be asked for figures as of now.
+    /// A view for queries as of `now`.
     #[must_use]
     pub fn at(&self, now: Time) -> UptimeAt<'_> {
         let mut ran = Cow::Borrowed(&self.ran);
         let present = minute(now);
-        // A minute begins a moment before it is marked.
+        // The current minute may not be marked yet.
         if self.last.is_some_and(|last| next_mark(last) == present) {
             ran.to_mut().add(Span {
                 from: present,

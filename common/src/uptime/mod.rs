@@ -1,21 +1,21 @@
-//! Uptime: for how much of the time that was observed a monitor or heartbeat was not down.
+//! Uptime: the share of the observed time in which a monitor or heartbeat was not down. The first
+//! matching row applies:
 //!
-//! | time                                                             | counts as  |
-//! |------------------------------------------------------------------|------------|
-//! | in a maintenance window, whatever else applies                   | maintenance |
-//! | a minute without a mark: the coordinator did not run             | unobserved |
-//! | while it could not be judged: unknown, paused, or a heartbeat not yet pinged | unobserved |
-//! | of the rest, while an incident of it was global                  | down       |
-//! | all else, regional incidents and slow answers among it           | up         |
+//! | Condition | Counts as |
+//! |---|---|
+//! | In a maintenance window | Maintenance |
+//! | A minute without a mark: the coordinator was not running | Unobserved |
+//! | Cannot be evaluated: unknown, paused, or never pinged | Unobserved |
+//! | A global incident is open | Down |
+//! | Anything else, including regional incidents and slow responses | Up |
 //!
-//! Once a minute the engine marks that it runs, and since when it cannot judge what
-//! ([`UptimeLog::marks`]). What can be judged again counts as observed from the last mark on, and a
-//! shorter break between two marks is not seen. The present minute counts as things stand. Marks are
-//! spans that may be stored twice: a crash, or a clock that is set back, changes nothing but the
-//! minutes that it hits.
+//! Once a minute, the engine stores marks that record that it is running and which monitors cannot
+//! be evaluated ([`UptimeLog::marks`]). When evaluation resumes, time counts as observed from the
+//! previous mark, and a gap between two marks is not recorded. The current minute uses the live
+//! state. Marks are idempotent, so a crash or a backward clock step affects only the minutes
+//! involved.
 //!
-//! # What this module does not do
-//! It does not say who was assigned or which checks were made: nobody decided on those.
+//! Assignments and individual check results are not inputs.
 
 use std::time::Duration;
 
@@ -38,47 +38,45 @@ pub use query::UptimeAt;
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
 
-/// How often it is marked that the engine runs.
+/// How often the engine records that it is running.
 pub const MARK_EVERY: Duration = Duration::from_mins(1);
-/// The longest span of a mark that the engine ran: a new one begins each hour, so that old ones can be
-/// dropped.
+/// The maximum span of a `Running` mark. A new one starts each hour, so that old ones can be
+/// deleted.
 pub const RUNNING_MAX: Duration = Duration::from_hours(1);
-/// The spans for which uptime is shown everywhere, with their words, the shortest first.
+/// The standard uptime periods and their labels, shortest first.
 pub const LATELY: [(&str, Duration); 4] = [
     ("24h", days(1)),
     ("7d", days(7)),
     ("30d", days(30)),
     ("90d", days(90)),
 ];
-/// What an [`UptimeLog`] that is kept up to date knows.
+/// How much history a live [`UptimeLog`] keeps.
 pub const IN_MEMORY: Duration = days(90);
 
-/// A day by UTC.
 pub const DAY: Duration = days(1);
 
 const fn days(count: u64) -> Duration {
     Duration::from_hours(24 * count)
 }
 
-/// Something that uptime is made of, as it is stored.
+/// A stored uptime record: a state and the period in which it applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Mark {
-    /// What was so.
+    /// The state.
     pub what: Marked,
-    /// From when on.
     pub from: Time,
-    /// Until when; `None` while it lasts.
+    /// `None` while ongoing.
     pub to: Option<Time>,
 }
 
-/// What a [`Mark`] says.
+/// The state that a [`Mark`] records.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Marked {
-    /// The engine ran. Never without an end, or a crash would leave it so.
+    /// The engine was running. Always has an end, because a crash would otherwise leave it open.
     Running,
-    /// A monitor or heartbeat could not be judged.
+    /// A monitor or heartbeat could not be evaluated.
     Unjudged(MonitorId),
-    /// It was down, as this incident says.
+    /// A monitor or heartbeat was down during this incident.
     Down(MonitorId, IncidentId),
 }
 

@@ -1,12 +1,12 @@
-//! Outages: when an incident says that something was down.
+//! Derives outage periods from an incident's transitions.
 
 use super::{Mark, Marked};
 use crate::decide::Constants;
 use crate::incident::{Incident, Scope, Subject, TransitionKind};
 use crate::time::Time;
 
-/// The spans in which an incident was global and not up in between, without an end where it still is. None of a
-/// system incident, which is about no monitor.
+/// The periods in which an incident was global, excluding temporary recoveries. An ongoing period
+/// has no end. System incidents have no outages.
 #[must_use]
 pub fn outages(incident: &Incident) -> Vec<Mark> {
     let Subject::Monitor(facts) = &incident.subject else {
@@ -23,7 +23,7 @@ pub fn outages(incident: &Incident) -> Vec<Mark> {
                 began = began.or(Some(transition.since.unwrap_or(at).max(started)));
             }
             TransitionKind::Narrowed => {
-                // Stored without it by the first versions.
+                // Early versions did not store `since`.
                 let since = transition
                     .since
                     .unwrap_or(at - Constants::default().narrow_after);

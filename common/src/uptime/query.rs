@@ -41,24 +41,23 @@ impl<'a> UptimeAt<'a> {
         }
     }
 
-    /// The figures of a monitor or heartbeat that exists since `created` and stands so now, one for
-    /// each of the spans. A span that began earlier begins with it, since nothing was promised of it
-    /// before; and none goes beyond now.
+    /// The uptime of a monitor or heartbeat in each span, given its current evaluation state. Spans
+    /// are clipped to the time between `created` and now.
     pub fn of<const N: usize>(
         &self,
         id: MonitorId,
         created: Time,
-        judged: Judged,
+        evaluation: Judged,
         spans: [Span; N],
     ) -> [Uptime; N] {
-        let known = self.known(id, created, judged);
-        spans.map(|span| known.measure(span))
+        let view = self.known(id, created, evaluation);
+        spans.map(|span| view.measure(span))
     }
 
-    /// How it fared on each of the last so many days, as [`Self::of`] has it; the last one is today.
+    /// Like [`Self::of`], for each of the last `days` days up to today.
     #[must_use]
-    pub fn daily(&self, id: MonitorId, created: Time, judged: Judged, days: u32) -> Daily {
-        let known = self.known(id, created, judged);
+    pub fn daily(&self, id: MonitorId, created: Time, evaluation: Judged, days: u32) -> Daily {
+        let view = self.known(id, created, evaluation);
         let today = self.now.floor(DAY);
         let day = |back: u32| Span {
             from: today - DAY * back,
@@ -69,59 +68,59 @@ impl<'a> UptimeAt<'a> {
             to: self.now,
         };
         Daily {
-            whole: known.measure(whole),
+            whole: view.measure(whole),
             days: (0..days)
                 .rev()
-                .map(|back| known.measure(day(back)))
+                .map(|back| view.measure(day(back)))
                 .collect(),
-            outages: known.outages(whole),
-            periods: known.periods(whole),
+            outages: view.outages(whole),
+            periods: view.periods(whole),
         }
     }
 
     /// When a monitor or heartbeat was up, down or unobserved within a window.
     #[must_use]
-    pub fn timeline(&self, id: MonitorId, created: Time, judged: Judged, window: Span) -> Timeline {
-        let known = self.known(id, created, judged);
-        let window = known.promised(window);
+    pub fn timeline(&self, id: MonitorId, created: Time, evaluation: Judged, window: Span) -> Timeline {
+        let view = self.known(id, created, evaluation);
+        let window = view.promised(window);
         let mut ran = Spans::default();
         self.ran.within(window).for_each(|span| ran.add(span));
-        let outages = known.spans().filter(|(_, span)| is_met(*span, window));
+        let outages = view.spans().filter(|(_, span)| is_met(*span, window));
         Timeline {
             ran,
             outages: outages.collect(),
-            unjudged: known.unjudged,
+            unjudged: view.unjudged,
         }
     }
 
-    fn known(&self, id: MonitorId, created: Time, judged: Judged) -> Known<'_> {
+    fn known(&self, id: MonitorId, created: Time, evaluation: Judged) -> Known<'_> {
         let now = self.now;
-        let past = self.log.past.get(&id);
-        let mut unjudged = past.map(|past| past.unjudged.clone()).unwrap_or_default();
-        let since = past.and_then(|past| past.unjudged_since);
+        let history = self.log.past.get(&id);
+        let mut unevaluated = history.map(|history| history.unjudged.clone()).unwrap_or_default();
+        let since = history.and_then(|history| history.unjudged_since);
         let open = since.map(|from| Span { from, to: now });
-        let change = self.log.change(id, judged, now);
+        let change = self.log.change(id, evaluation, now);
         let change = change.map(|Mark { from, to, .. }| Span {
             from,
             to: to.unwrap_or(now),
         });
         let current = change.or(open);
-        current.into_iter().for_each(|span| unjudged.add(span));
+        current.into_iter().for_each(|span| unevaluated.add(span));
         let creation = Span {
             from: created,
             to: created + CREATION_MAX,
         };
-        let first = unjudged.within(creation).next();
+        let first = unevaluated.within(creation).next();
         // In the millisecond of the first status, the current span is still empty.
         if let Some(first) = first.or(current.filter(|span| span.from < creation.to)) {
-            unjudged.add(Span {
+            unevaluated.add(Span {
                 from: created,
                 to: first.to,
             });
         }
         let maintenance = self.maintenance.map(|of| of(id)).unwrap_or_default();
         let mut periods = Vec::new();
-        for (&(from, incident), &to) in past.into_iter().flat_map(|past| &past.outages) {
+        for (&(from, incident), &to) in history.into_iter().flat_map(|history| &history.outages) {
             let period = OutagePeriod {
                 incident,
                 number: 0,
@@ -134,7 +133,7 @@ impl<'a> UptimeAt<'a> {
         Known {
             at: self,
             created,
-            unjudged: unjudged.into_iter().chain(maintenance.iter()).collect(),
+            unjudged: unevaluated.into_iter().chain(maintenance.iter()).collect(),
             maintenance,
             down: periods.iter().map(|it| span_of(it, now)).collect(),
             periods,
@@ -172,7 +171,7 @@ fn outside_maintenance(
     })
 }
 
-/// What is known of a monitor or heartbeat as of a moment.
+/// A monitor's or heartbeat's history as of the query time.
 struct Known<'a> {
     at: &'a UptimeAt<'a>,
     created: Time,
@@ -192,14 +191,14 @@ impl Known<'_> {
         Uptime::measure(span, ran, &self.unjudged, maintenance, &self.down, count)
     }
 
-    /// What of a span anything can be said of.
+    /// Clips a span to the time between the monitor's creation and now.
     fn promised(&self, span: Span) -> Span {
         let to = span.to.min(self.at.now);
         let from = span.from.max(self.created).min(to);
         Span { from, to }
     }
 
-    /// When it was down, and by which incident.
+    /// The outage periods with their incidents.
     fn spans(&self) -> impl Iterator<Item = (IncidentId, Span)> {
         let periods = self.periods.iter();
         periods.map(|period| (period.incident, span_of(period, self.at.now)))
@@ -221,7 +220,7 @@ impl Known<'_> {
             .collect()
     }
 
-    /// The outages that met a span, the newest first.
+    /// The outages that overlap a span, newest first.
     fn outages(&self, span: Span) -> Vec<Outage> {
         let span = self.promised(span);
         let mut incidents: HashMap<IncidentId, (Time, Option<Time>, Spans)> = HashMap::new();
@@ -231,11 +230,11 @@ impl Known<'_> {
             if !is_met(one, span) {
                 continue;
             }
-            let (begin, end, down) =
+            let (start, end, down) =
                 incidents
                     .entry(incident)
                     .or_insert((from, to, Spans::default()));
-            *begin = from.min(*begin);
+            *start = from.min(*start);
             *end = end.zip(to).map(|(end, to)| end.max(to));
             down.add(one);
         }
@@ -251,16 +250,16 @@ impl Known<'_> {
     }
 }
 
-/// How many incidents were global in a span: one that narrowed and widened again is one.
+/// The number of distinct incidents that were global within a span.
 fn count(outages: impl Iterator<Item = (IncidentId, Span)>, span: Span) -> usize {
-    let met = outages.filter(|(_, one)| is_met(*one, span));
-    let mut incidents: Vec<IncidentId> = met.map(|(incident, _)| incident).collect();
+    let overlapping = outages.filter(|(_, one)| is_met(*one, span));
+    let mut incidents: Vec<IncidentId> = overlapping.map(|(incident, _)| incident).collect();
     incidents.sort_unstable();
     incidents.dedup();
     incidents.len()
 }
 
-/// Whether an outage was in a span, also one that was over at once.
+/// Also true for a zero-length outage within the span.
 fn is_met(outage: Span, span: Span) -> bool {
     outage.from < span.to && (outage.to > span.from || outage.from >= span.from)
 }

@@ -21,7 +21,7 @@ pub struct Month {
     first_day: Date,
 }
 
-/// A text that is not a month.
+/// An invalid month string.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use the format YYYY-MM, such as 2026-11")]
 pub struct InvalidMonth;
@@ -115,9 +115,7 @@ pub fn worst_first(uptime: &Uptime) -> impl Ord + use<> {
 pub struct Totals {
     /// The time in which they existed.
     pub existed: Duration,
-    /// The observed time.
     pub observed: Duration,
-    /// The downtime.
     pub down: Duration,
     /// The time in maintenance windows.
     pub maintenance: Duration,

@@ -1,20 +1,18 @@
-//! Sets of moments, in whole milliseconds.
+//! Time intervals and interval sets, with millisecond precision.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// A span of time: from its first moment up to, but not with, its end.
+/// The half-open interval `from..to`.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Span {
-    /// Its first moment.
     pub from: Time,
-    /// The first moment behind it.
     pub to: Time,
 }
 
 impl Span {
-    /// How long it is; zero where it ends before it begins.
+    /// Zero if `to` is before `from`.
     #[must_use]
     pub fn length(self) -> Duration {
         self.to.since(self.from)
@@ -28,35 +26,35 @@ impl Span {
     }
 }
 
-/// Moments, as spans in their order that neither overlap nor touch.
+/// An interval set: sorted spans that neither overlap nor touch.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Spans(Vec<Span>);
 
 impl Spans {
-    /// Adds the moments of a span. Those that are there already change nothing.
+    /// Inserts a span, merging it with overlapping and adjacent ones.
     pub fn add(&mut self, mut span: Span) {
         if span.to <= span.from {
             return;
         }
-        let first = self.0.partition_point(|one| one.to < span.from);
-        let behind = self.0.partition_point(|one| one.from <= span.to);
-        for one in &self.0[first..behind] {
-            span.from = span.from.min(one.from);
-            span.to = span.to.max(one.to);
+        let first = self.0.partition_point(|existing| existing.to < span.from);
+        let end = self.0.partition_point(|existing| existing.from <= span.to);
+        for existing in &self.0[first..end] {
+            span.from = span.from.min(existing.from);
+            span.to = span.to.max(existing.to);
         }
         if self.0.is_empty() {
             // Most monitors have only one span: the time before their first check.
             self.0.reserve_exact(1);
         }
-        self.0.splice(first..behind, [span]);
+        self.0.splice(first..end, [span]);
     }
 
-    /// What of it lies in a window.
+    /// The intersection with `window`.
     pub fn within(&self, window: Span) -> impl Iterator<Item = Span> {
-        let first = self.0.partition_point(|one| one.to <= window.from);
+        let first = self.0.partition_point(|existing| existing.to <= window.from);
         let rest = self.0[first..].iter();
-        let met = rest.take_while(move |one| one.from < window.to);
-        met.map(move |one| one.clipped(window))
+        let overlapping = rest.take_while(move |existing| existing.from < window.to);
+        overlapping.map(move |existing| existing.clipped(window))
     }
 
     /// All spans, in order.
@@ -64,7 +62,7 @@ impl Spans {
         self.0.iter().copied()
     }
 
-    /// The parts of a window that it does not cover.
+    /// The parts of `window` that the set does not cover.
     pub fn gaps(&self, window: Span) -> impl Iterator<Item = Span> {
         let end = Span {
             from: window.to,
@@ -78,35 +76,34 @@ impl Spans {
         gaps.filter(|gap| gap.from < gap.to)
     }
 
-    /// How long all of it is together.
+    /// The total length of all spans.
     #[must_use]
     pub fn length(&self) -> Duration {
         self.0.iter().copied().map(Span::length).sum()
     }
 
-    /// How much of a window it covers.
+    /// The length of the intersection with `window`.
     #[must_use]
     pub fn covered(&self, window: Span) -> Duration {
         self.within(window).map(Span::length).sum()
     }
 
-    /// The span that a moment lies in, or right behind.
+    /// The span that contains `time` or ends at it.
     #[must_use]
     pub fn at(&self, time: Time) -> Option<Span> {
-        let place = self.0.partition_point(|one| one.to < time);
-        self.0.get(place).copied().filter(|one| one.from <= time)
+        let index = self.0.partition_point(|existing| existing.to < time);
+        self.0.get(index).copied().filter(|existing| existing.from <= time)
     }
 
-    /// Drops what came before a moment.
+    /// Removes everything before `time`.
     pub fn forget_before(&mut self, time: Time) {
-        let past = self.0.partition_point(|one| one.to <= time);
+        let past = self.0.partition_point(|existing| existing.to <= time);
         self.0.drain(..past);
         if let Some(first) = self.0.first_mut() {
             first.from = first.from.max(time);
         }
     }
 
-    /// Whether there is no moment in it.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -1,5 +1,5 @@
-//! Figures from marks and incidents: what counts as what, and any history against one that is kept
-//! second by second.
+//! Uptime calculation, including a comparison of random histories with a per-second reference
+//! model.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

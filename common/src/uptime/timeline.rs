@@ -3,7 +3,7 @@
 use super::{Span, Spans};
 use crate::id::IncidentId;
 
-/// The worst that was observed in a span.
+/// The worst state observed in a span.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Observed {
     /// The coordinator was not running, or the monitor could not be evaluated.

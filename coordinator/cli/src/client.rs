@@ -1,4 +1,4 @@
-//! The connection to a coordinator.
+//! The CLI's authenticated gRPC client.
 
 use std::time::Duration;
 
@@ -37,14 +37,13 @@ use crate::failure::{Failure, exit};
 
 mod provider;
 
-/// How long connecting may take.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
-/// How often a connection on which nothing comes is tested.
+/// The HTTP/2 keepalive interval.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
-/// How long a call may take; a check of 60 s in every region fits.
+/// Long enough for a 60-second check in every region.
 const CALL_PATIENCE: Duration = Duration::from_secs(90);
 
-/// Puts the token on every call.
+/// Adds the bearer token to every request.
 #[derive(Clone)]
 pub(crate) struct Bearer(MetadataValue<Ascii>);
 
@@ -64,7 +63,7 @@ type Authorised = InterceptedService<Channel, Bearer>;
 pub(crate) struct Client {
     channel: Channel,
     bearer: Bearer,
-    /// The project that is meant.
+    /// The selected project.
     pub(crate) project: String,
     /// The URL at which the coordinator was reached.
     pub(crate) endpoint: String,
@@ -74,7 +73,6 @@ macro_rules! services {
     ($($name:ident: $client:ident,)*) => {
         impl Client {
             $(
-                /// The service of that name.
                 pub(crate) fn $name(&self) -> $client<Authorised> {
                     $client::with_interceptor(self.channel.clone(), self.bearer.clone())
                         .max_decoding_message_size(RESPONSE_MAX)
@@ -123,12 +121,11 @@ fn reject_agent_token(token: &str) -> Result<(), Failure> {
 }
 
 impl Client {
-    /// Connects, or says why not.
     pub(crate) async fn connect(context: &Context) -> Result<Self, Failure> {
         let endpoint = &context.endpoint;
-        let bad = |why: String| {
+        let bad = |reason: String| {
             let hint = "use an https:// URL with a host and port, such as https://localhost:8441";
-            Failure::new(exit::FAILED, format!("endpoint `{endpoint}`: {why}"), hint)
+            Failure::new(exit::FAILED, format!("endpoint `{endpoint}`: {reason}"), hint)
         };
         if !endpoint.starts_with("https://") {
             return Err(bad("the token can only be sent over TLS".to_owned()));
@@ -144,7 +141,7 @@ impl Client {
         let url = Url::parse(endpoint).ok();
         provider::install(url.as_ref().and_then(Url::host));
         if let Some(Host::Ipv6(address)) = url.as_ref().and_then(Url::host) {
-            // The URI has it in brackets, which no certificate has.
+            // The URI has the address in brackets, but certificates do not.
             tls = tls.domain_name(address.to_string());
         }
         let channel = Endpoint::from_shared(endpoint.clone())
@@ -177,7 +174,7 @@ impl Client {
         })
     }
 
-    /// The monitor of this name or id.
+    /// Fetches a monitor by name or ID.
     pub(crate) async fn monitor(&self, name: &str) -> Result<v1::Monitor, Failure> {
         let request = v1::GetMonitorRequest {
             project: self.project.clone(),
@@ -186,7 +183,7 @@ impl Client {
         Ok(self.monitors().get_monitor(request).await?.into_inner())
     }
 
-    /// The heartbeat of this name or id.
+    /// Fetches a heartbeat by name or ID.
     pub(crate) async fn heartbeat(&self, name: &str) -> Result<v1::Heartbeat, Failure> {
         let request = v1::GetHeartbeatRequest {
             project: self.project.clone(),
@@ -196,11 +193,11 @@ impl Client {
     }
 }
 
-/// The innermost cause: what the system or the TLS layer said.
+/// The root cause of an error, usually from the OS or the TLS layer.
 fn cause(error: &dyn std::error::Error) -> String {
-    let mut at = error;
-    while let Some(inner) = at.source() {
-        at = inner;
+    let mut current = error;
+    while let Some(inner) = current.source() {
+        current = inner;
     }
-    at.to_string()
+    current.to_string()
 }

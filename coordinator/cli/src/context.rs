@@ -1,5 +1,5 @@
-//! Which coordinator is meant, and with which token: flags and environment first, then the first
-//! context file that exists.
+//! Resolves the coordinator's address and credentials. Flags and environment variables override the
+//! first context file that exists.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use vigilmon_runtime::{environment, files, tls};
 
 use crate::failure::{Failure, exit};
 
-/// Where a context is looked for beside `--context`, in this order.
+/// The context files to try without `--context`, in this order.
 const HERE: &str = "./vigilmon-data/context.toml";
 const IN_HOME: &str = ".config/vigilmon/context.toml";
 /// The context of a server that was installed as a package or runs in a container.
@@ -19,9 +19,9 @@ pub(crate) const SYSTEM: &str = "/var/lib/vigilmon/context.toml";
 /// With the system context, `vigilmon up` would create a second installation.
 const START_SYSTEM: &str = "run `sudo systemctl start vigilmon-coordinator` or start the container";
 const START_OWN: &str = "run `vigilmon up`";
-/// Over the flags that every command has.
+/// The help heading of the global flags.
 pub(crate) const GLOBAL: &str = "Global options (also read from variables such as VIGILMON_TOKEN)";
-/// Longest context file, in bytes.
+/// The maximum size of a context file, in bytes.
 const FILE_MAX: u64 = 1024 * 1024;
 
 /// The flags that say which coordinator is meant.
@@ -82,14 +82,13 @@ pub(crate) struct ContextFlags {
     pub(crate) project: Option<String>,
 }
 
-/// What a client needs.
+/// The connection settings of a client.
 #[derive(Clone)]
 pub(crate) struct Context {
     /// The coordinator's gRPC address.
     pub(crate) endpoint: String,
-    /// The authority in PEM form; `None`: the system's.
+    /// The CA certificate in PEM format. `None` uses the system roots.
     pub(crate) ca: Option<Vec<u8>>,
-    /// The token.
     pub(crate) token: String,
     /// The selected project. Empty selects the token's project.
     pub(crate) project: String,
@@ -107,7 +106,7 @@ struct File {
 }
 
 impl Context {
-    /// The context of a file that has all of it.
+    /// Reads all settings from a context file.
     pub(crate) fn of_file(path: &Path) -> Result<Self, Failure> {
         let flags = ContextFlags {
             context: Some(path.to_owned()),
@@ -121,7 +120,7 @@ impl Context {
 }
 
 impl ContextFlags {
-    /// Works out the context.
+    /// Merges the flags with the context file.
     pub(crate) fn resolve(&self) -> Result<Context, Failure> {
         let path = self.find()?;
         let file = match &path {
@@ -134,7 +133,7 @@ impl ContextFlags {
             Failure::usage(format!("no {what} specified"), hint)
         };
         let project = match &self.project {
-            Some(given) => selected_project(given)?,
+            Some(input) => selected_project(input)?,
             // Servers write `default` to the file, which must not override another token's project.
             None => file
                 .project
@@ -158,7 +157,7 @@ impl ContextFlags {
             ca: ca.map(|path| read_pem(&path)).transpose()?,
             token: match &self.token {
                 // `docker --env-file` keeps the quotes around a variable's value.
-                Some(given) => unwrapped(secret("--token", given)?),
+                Some(input) => unwrapped(secret("--token", input)?),
                 None => file.token.ok_or_else(|| missing("token"))?,
             },
             project,
@@ -220,8 +219,8 @@ impl ContextFlags {
 }
 
 /// Rejects an empty name: with an unset shell variable, an operator would act on `default`.
-fn selected_project(given: &str) -> Result<String, Failure> {
-    text::value(given).map(str::to_owned).map_err(|error| {
+fn selected_project(input: &str) -> Result<String, Failure> {
+    text::value(input).map(str::to_owned).map_err(|error| {
         let hint = "specify a project name, or omit --project and unset VIGILMON_PROJECT";
         Failure::usage(format!("--project {error}"), hint)
     })
@@ -271,35 +270,34 @@ fn unreadable(path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(exit::FAILED, message, hint)
 }
 
-fn unwrapped(given: String) -> String {
-    text::value(&given).map(str::to_owned).unwrap_or(given)
+fn unwrapped(input: String) -> String {
+    text::value(&input).map(str::to_owned).unwrap_or(input)
 }
 
-/// A secret as a flag gives it: as it is, from `@FILE`, or from `env:NAME`. Of a file and a variable
-/// only the value counts, without a line end or quotes around it; an empty one is a mistake, and must
-/// not take away what is stored.
-pub(crate) fn secret(flag: &str, given: &str) -> Result<String, Failure> {
-    secret_by(flag, given, text::value)
+/// Resolves a secret flag: a literal, `@FILE` or `env:NAME`. The value of a file or variable is
+/// stripped of its newline and quotes. It must not be empty, which would clear the stored secret.
+pub(crate) fn secret(flag: &str, input: &str) -> Result<String, Failure> {
+    secret_by(flag, input, text::value)
 }
 
-/// The value of a header, in which quotes have a meaning: as [`secret`] otherwise.
-pub(crate) fn header_value(flag: &str, given: &str) -> Result<String, Failure> {
-    secret_by(flag, given, text::line)
+/// Like [`secret`], but keeps quotes, which are significant in a header.
+pub(crate) fn header_value(flag: &str, input: &str) -> Result<String, Failure> {
+    secret_by(flag, input, text::line)
 }
 
 fn secret_by(
     flag: &str,
-    given: &str,
+    input: &str,
     read: fn(&str) -> Result<&str, text::InvalidValue>,
 ) -> Result<String, Failure> {
-    if let Some(path) = given.strip_prefix('@') {
+    if let Some(path) = input.strip_prefix('@') {
         let text = file(flag, path, files::VALUE_MAX)?;
         return read(&text).map(str::to_owned).map_err(|error| {
             let hint = "put only the value in the file";
             Failure::new(exit::FAILED, format!("{flag}: {path} {error}"), hint)
         });
     }
-    if let Some(name) = given.strip_prefix("env:") {
+    if let Some(name) = input.strip_prefix("env:") {
         let Ok(text) = std::env::var(name) else {
             return Err(Failure::usage(
                 format!("{flag}: the environment variable {name} is not set"),
@@ -311,12 +309,12 @@ fn secret_by(
             Failure::usage(message, "set the variable to the value only")
         });
     }
-    Ok(given.to_owned())
+    Ok(input.to_owned())
 }
 
-/// The text of a file that a flag names with `@FILE`.
-pub(crate) fn file(flag: &str, path: &str, most: u64) -> Result<String, Failure> {
-    files::text(Path::new(path), most).map_err(|error| {
+/// Reads the file of an `@FILE` argument.
+pub(crate) fn file(flag: &str, path: &str, max_bytes: u64) -> Result<String, Failure> {
+    files::text(Path::new(path), max_bytes).map_err(|error| {
         let message = format!("{flag}: cannot read {path}: {error}");
         Failure::new(exit::FAILED, message, "")
     })

@@ -1,4 +1,4 @@
-//! Why a command ends badly: an exit code, what happened, and the remedy.
+//! The CLI's error type and exit codes, and the conversion from gRPC statuses.
 
 use tonic::{Code, Status};
 use tonic_types::{FieldViolation, StatusExt};
@@ -7,35 +7,33 @@ use vigilmon_proto::proxy::ProxyError;
 
 /// Exit codes; scripts rely on them.
 pub(crate) mod exit {
-    /// Done.
     pub(crate) const DONE: u8 = 0;
-    /// Refused or failed.
+    /// The request was rejected or failed.
     pub(crate) const FAILED: u8 = 1;
-    /// Usage.
+    /// Invalid command line.
     pub(crate) const USAGE: u8 = 2;
-    /// The object that the command names does not exist.
+    /// The specified object does not exist.
     pub(crate) const NOT_FOUND: u8 = 3;
     /// The coordinator cannot be reached.
     pub(crate) const UNREACHABLE: u8 = 4;
-    /// Not allowed.
+    /// Authentication failed or permission was denied.
     pub(crate) const DENIED: u8 = 5;
 }
 
-/// Why a command ends badly.
+/// The error of a failed command.
 #[derive(Debug)]
 pub(crate) struct Failure {
     /// The exit code.
     pub(crate) code: u8,
-    /// What happened, a line each.
+    /// One line per error.
     pub(crate) messages: Vec<String>,
-    /// What to do about each of them; shorter where the last have none of their own.
+    /// The fix for the message with the same index. May be shorter than `messages`.
     pub(crate) remedies: Vec<String>,
-    /// What to do; empty without a remedy.
+    /// A fix for the failure as a whole, or empty.
     pub(crate) hint: String,
 }
 
 impl Failure {
-    /// One message with its remedy.
     pub(crate) fn new(code: u8, message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self {
             code,
@@ -45,12 +43,11 @@ impl Failure {
         }
     }
 
-    /// A wrong use of flags.
     pub(crate) fn usage(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(exit::USAGE, message, hint)
     }
 
-    /// A field of a specification is wrong; it is said by the flag that sets it.
+    /// An invalid field, reported under the flag that sets it.
     pub(crate) fn of_field(field: &str, message: &str, remedy: &str) -> Self {
         Self::new(exit::FAILED, format!("{}: {message}", flag(field)), remedy)
     }
@@ -66,7 +63,6 @@ impl Failure {
         self
     }
 
-    /// The coordinator at `endpoint` does not answer.
     pub(crate) fn unreachable(endpoint: &str, why: &str, start_hint: &str) -> Self {
         let hint = if why.contains("certificate") {
             "specify the coordinator's CA certificate (DATA/ca.pem) with --ca".to_owned()
@@ -118,21 +114,21 @@ impl From<Status> for Failure {
     }
 }
 
-/// What is wrong with a field, and the remedy, which the description repeats at its end.
+/// Splits a violation into its message and its remedy, which the description repeats at its end.
 fn apart(field: &FieldViolation) -> (String, String) {
     let remedy = field.localized_message.as_ref();
     let remedy = remedy
         .map(|remedy| remedy.message.as_str())
         .unwrap_or_default();
     let end = format!("; {remedy}");
-    let (said, remedy) = match field.description.strip_suffix(&end) {
-        Some(said) if !remedy.is_empty() => (said, remedy),
+    let (message, remedy) = match field.description.strip_suffix(&end) {
+        Some(message) if !remedy.is_empty() => (message, remedy),
         _ => (field.description.as_str(), ""),
     };
-    (format!("{}: {said}", flag(&field.field)), remedy.to_owned())
+    (format!("{}: {message}", flag(&field.field)), remedy.to_owned())
 }
 
-/// A field as the specification names it, spelled as the flag that sets it.
+/// Converts a field path to the flag that sets the field.
 fn flag(field: &str) -> String {
     if field.starts_with("--") || field == "name" || field.is_empty() {
         return field.to_owned();
@@ -214,11 +210,11 @@ mod tests {
         let failure: Failure =
             Status::with_error_details(Code::InvalidArgument, "wrong", details).into();
         assert_eq!(failure.code, exit::FAILED);
-        let said = [
+        let message = [
             "--expect-status: `2x` is no status",
             "--timeout: 30s is longer than every 10s",
         ];
-        assert_eq!(failure.messages, said);
+        assert_eq!(failure.messages, message);
         assert_eq!(failure.remedies, ["say 2xx", ""]);
     }
 

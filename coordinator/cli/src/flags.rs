@@ -1,8 +1,9 @@
-//! The flags that the tables of keys make, and the messages that they make in turn.
+//! Generates flags from the key tables, and parses them into API messages.
 //!
-//! Kinds share flags: `--max-latency` sets one field of an HTTP check and another one of a TCP check. The flag that is
-//! called as a kind, such as `--tcp`, says which kind is meant; else the message does, and else the first kind counts
-//! that has the flag. One that this kind does not have is an error like others.
+//! Check and channel types share flags: `--max-latency` sets different fields in an HTTP check and
+//! a TCP check. The type comes from a type flag such as `--tcp`, otherwise from the message, and
+//! otherwise it is the first type that has the flag. A flag that the type does not support is an
+//! error.
 
 use std::any::Any;
 use std::collections::{HashMap, HashSet};
@@ -41,14 +42,14 @@ pub(crate) use errors::FlagErrors;
 pub(crate) use joined_labels::joined_label_warnings;
 pub(crate) use policy::PolicyFlags;
 
-/// Longest body file.
+/// The maximum size of a body, in bytes.
 const BODY_MAX: usize = 1024 * 1024;
 
-/// A message that flags make.
+/// A message that can be built from flags.
 pub(crate) trait FromFlags: Clone + Default + 'static {
-    /// The tables whose keys have the flags, in the order of the help; those of kinds follow.
+    /// The tables that define the flags, in help order. Type-specific flags follow.
     const TABLES: &'static [&'static Table<Self>];
-    /// Where the message lies in the one that an update mask is for.
+    /// The prefix of this message's paths in an update mask.
     const WITHIN: &'static str;
 }
 
@@ -83,22 +84,22 @@ pub(crate) struct Flags<M> {
     message: PhantomData<fn() -> M>,
 }
 
-/// What an empty text in a list of texts means.
+/// How an empty string in a list flag is treated.
 #[derive(Clone, Copy)]
 pub(crate) enum EmptyText {
-    /// A text like others. The coordinator refuses it: a new monitor has nothing to take away.
+    /// It is sent, and the coordinator rejects it, because a new monitor has nothing to clear.
     Kept,
-    /// Alone it takes away all that was in the list.
+    /// It clears the list if it is the only value.
     Clears,
-    /// Nothing.
+    /// It is ignored.
     Skipped,
 }
 
-/// A message, and the paths of the update mask that name what was given.
+/// A message, and the update mask paths of the specified flags.
 pub(crate) struct ParsedFlags<M: 'static> {
     pub(crate) message: M,
     pub(crate) mask: Vec<String>,
-    /// What cannot be read, and is left out of the message.
+    /// The errors of invalid flags, which are omitted from the message.
     pub(crate) errors: FlagErrors,
     /// The `--add-X` and `--remove-X` flags, which depend on the stored lists.
     changes: Vec<entries::ListChange<M>>,
@@ -144,14 +145,14 @@ impl<M: FromFlags> FromArgMatches for Flags<M> {
     }
 }
 
-/// A kind of a message.
+/// A check type or channel type.
 struct Kind<M: 'static> {
     name: &'static str,
     table: &'static Table<M>,
     case: &'static Case<M>,
 }
 
-/// All kinds of a message, in the order in which they are offered.
+/// All types of a message, in table order.
 fn kinds<M: FromFlags>() -> impl Iterator<Item = Kind<M>> {
     let keys = M::TABLES.iter().flat_map(|table| table.keys);
     keys.filter_map(|key| match &key.value {
@@ -165,36 +166,36 @@ fn kinds<M: FromFlags>() -> impl Iterator<Item = Kind<M>> {
 }
 
 impl<M> Kind<M> {
-    /// The key that a flag sets in this kind.
+    /// The key that a flag sets for this type.
     fn key(&self, id: &str) -> Option<&'static Key<M>> {
         let has = |key: &&Key<M>| key.flag.as_ref().is_some_and(|flag| flag.id() == id);
         self.table.keys.iter().find(has)
     }
 
-    /// Whether this flag chooses it.
+    /// Whether the flag `id` selects this type.
     fn is_chosen_by(&self, id: &str) -> bool {
         let underscored = id.chars().map(|c| if c == '-' { '_' } else { c });
         self.name.chars().eq(underscored) && self.key(id).is_some()
     }
 
-    /// The flag that chooses it.
+    /// The flag that selects this type.
     fn flag(&self) -> String {
         format!("--{}", self.name.replace('_', "-"))
     }
 }
 
-/// The keys that have flags, each flag once: those that choose a kind, then the others.
+/// The keys that have flags, without duplicate flags. Type flags come first.
 fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag)> {
     let keys = M::TABLES.iter().flat_map(|table| table.keys);
     let keys = keys.chain(kinds::<M>().flat_map(|kind| kind.table.keys));
     let all = keys.filter_map(|key| Some((key, key.flag.as_ref()?)));
     let mut seen = HashSet::new();
-    let mut once: Vec<_> = all.filter(|(_, flag)| seen.insert(flag.id())).collect();
-    once.sort_by_cached_key(|(_, flag)| {
+    let mut unique: Vec<_> = all.filter(|(_, flag)| seen.insert(flag.id())).collect();
+    unique.sort_by_cached_key(|(_, flag)| {
         let id = flag.id();
         !kinds::<M>().any(|kind| kind.is_chosen_by(id))
     });
-    once.into_iter()
+    unique.into_iter()
 }
 
 /// The flag that sets a key, with its help.
@@ -213,7 +214,7 @@ fn arg<M>(key: &Key<M>, flag: &'static Flag) -> Arg {
         .visible_aliases(key.also.filter(|alias| *alias != flag.id()))
         .allow_hyphen_values(flag.allows_hyphen);
     match &key.value {
-        // PEM may be pasted: it begins with `-`, and what clap takes for a wrong flag it prints.
+        // Inline PEM starts with `-`, so clap would treat it as an unknown flag and print it.
         ValueType::Certificates(_) | ValueType::PrivateKey(_) => arg.allow_hyphen_values(true),
         ValueType::Duration(_) => arg.value_parser(|text: &str| duration::parse(text).map(Some)),
         ValueType::Durations(_) => arg
@@ -265,7 +266,7 @@ fn duration_or_empty(text: &str) -> Result<Option<Duration>, duration::InvalidDu
         .transpose()
 }
 
-/// An empty message of this kind, by its name; `None` where this version does not know it.
+/// An empty message of the named type, or `None` if this version does not know the type.
 pub(crate) fn of_kind<M: FromFlags>(name: &str) -> Option<M> {
     let kind = kinds::<M>().find(|kind| kind.name == name)?;
     let mut message = M::default();
@@ -274,17 +275,17 @@ pub(crate) fn of_kind<M: FromFlags>(name: &str) -> Option<M> {
 }
 
 impl<M: FromFlags> Flags<M> {
-    /// Whether this flag was given.
+    /// Whether the flag was specified.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.matches.try_contains_id(id).unwrap_or(false)
     }
 
-    /// What was given to this flag, which takes a text.
+    /// The value of a string flag.
     pub(crate) fn text(&self, id: &str) -> Option<&str> {
         self.matches.get_one::<String>(id).map(String::as_str)
     }
 
-    /// As if this flag, which takes a text, had not been given.
+    /// A copy without the string flag `id`.
     pub(crate) fn without(&self, id: &str) -> Self {
         let mut matches = self.matches.clone();
         let _ = matches.remove_many::<String>(id);
@@ -294,20 +295,19 @@ impl<M: FromFlags> Flags<M> {
         }
     }
 
-    /// The flag that says what kind is meant, if one was given.
+    /// The type flag, such as `--tcp`, if one was specified.
     pub(crate) fn kind(&self) -> Option<&'static Flag> {
-        let mut given = flags::<M>().filter(|(_, flag)| self.has(flag.id()));
+        let mut specified = flags::<M>().filter(|(_, flag)| self.has(flag.id()));
         let chooses = |id: &str| kinds::<M>().any(|kind| kind.is_chosen_by(id));
-        given.find_map(|(_, flag)| chooses(flag.id()).then_some(flag))
+        specified.find_map(|(_, flag)| chooses(flag.id()).then_some(flag))
     }
 
-    /// Whether something was given that sets a field of a kind.
     pub(crate) fn is_about_a_kind(&self) -> bool {
-        let mut given = flags::<M>().filter(|(_, flag)| self.specified_as(flag).is_some());
-        given.any(|(_, flag)| kinds::<M>().any(|kind| kind.key(flag.id()).is_some()))
+        let mut specified = flags::<M>().filter(|(_, flag)| self.specified_as(flag).is_some());
+        specified.any(|(_, flag)| kinds::<M>().any(|kind| kind.key(flag.id()).is_some()))
     }
 
-    /// Sets in `message` what was given.
+    /// Applies the specified flags to `message`.
     pub(crate) fn read(&self, mut message: M, empty: EmptyText) -> ParsedFlags<M> {
         let mut kind = kinds::<M>().find(|kind| (kind.case.is)(&message));
         if let Some(flag) = self.kind() {
@@ -326,12 +326,12 @@ impl<M: FromFlags> Flags<M> {
             let Some(name) = self.specified_as(flag) else {
                 continue;
             };
-            let mut having = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
-            let key = match (&kind, having.next()) {
+            let mut supporting = kinds::<M>().filter(|one| one.key(flag.id()).is_some());
+            let key = match (&kind, supporting.next()) {
                 (Some(kind), Some(other)) => kind.key(flag.id()).ok_or_else(|| {
                     let message = format!("{name}: not an option of {}", kind.table.what);
-                    let having = std::iter::once(other).chain(having);
-                    let having: Vec<String> = having.map(|one| one.flag()).collect();
+                    let supporting = std::iter::once(other).chain(supporting);
+                    let supporting: Vec<String> = supporting.map(|one| one.flag()).collect();
                     // The key `to` of an email channel, for example, has the flag `--email`.
                     let same = kind.table.key(key.name).filter(|_| key.name == flag.id());
                     let own = same.or_else(|| match key.name {
@@ -344,11 +344,11 @@ impl<M: FromFlags> Flags<M> {
                         None if key.name == "over_tls" && kind.table.key("url").is_some() => {
                             "remove it, and enable TLS in the URL".to_owned()
                         }
-                        None => format!("remove it; it applies only to {}", having.join(", ")),
+                        None => format!("remove it; it applies only to {}", supporting.join(", ")),
                     };
                     Failure::usage(message, hint)
                 }),
-                // It is about every kind, or nobody said which one is meant.
+                // The flag applies to all types, or no type is selected.
                 (_, None) | (None, Some(_)) => Ok(key),
             };
             match parsed.errors.note(key) {
@@ -381,7 +381,7 @@ impl<M: FromFlags> Flags<M> {
             ValueType::Certificates(field) | ValueType::PrivateKey(field) => {
                 let read = pem::read(&text(), Path::new(""));
                 let read = read
-                    .map_err(|wrong| Failure::new(exit::FAILED, format!("{name}: {wrong}"), ""));
+                    .map_err(|error| Failure::new(exit::FAILED, format!("{name}: {error}"), ""));
                 parsed.set(field, read);
             }
             ValueType::Body(field) | ValueType::SecretBody(field) => {
@@ -417,7 +417,7 @@ impl<M: FromFlags> Flags<M> {
                 parsed.set(field, each(&all(), |text| header(name, text)));
             }
             ValueType::Steps(field) => parsed.set(field, each(&all(), |text| step(name, text))),
-            // None of them has a flag: those of a map are flags of their own.
+            // These have no flag. Each key of a map has its own.
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
         }
     }
@@ -444,7 +444,7 @@ impl<M: FromFlags> Flags<M> {
 }
 
 impl<M: FromFlags> ParsedFlags<M> {
-    /// Sets what was read, and names it even if it could not be.
+    /// Sets a field. Its path is added to the mask even if parsing failed.
     fn set<T>(&mut self, field: &Field<M, T>, read: Result<T, Failure>) {
         self.mask.push(format!("{}{}", M::WITHIN, field.path));
         if let Some(value) = self.errors.note(read) {
@@ -453,39 +453,39 @@ impl<M: FromFlags> ParsedFlags<M> {
     }
 }
 
-/// A text that cannot be read, said by its flag.
+/// Converts a parse error to a failure that identifies the flag.
 fn unreadable(flag: &str, code: u8) -> impl Fn(Unreadable) -> Failure {
-    move |wrong| Failure::new(code, format!("{flag}: {}", wrong.message), wrong.remedy)
+    move |error| Failure::new(code, format!("{flag}: {}", error.message), error.remedy)
 }
 
 fn word(flag: &str, words: &Words, text: &str) -> Result<i32, Failure> {
     value::word(words, text).map_err(unreadable(flag, exit::FAILED))
 }
 
-/// An empty one is no way to say UTC: it is a variable that was not set.
-fn time_zone(flag: &str, given: String) -> Result<String, Failure> {
-    if given.trim().is_empty() {
+/// Rejects an empty value instead of assuming UTC, because it suggests an unset variable.
+fn time_zone(flag: &str, input: String) -> Result<String, Failure> {
+    if input.trim().is_empty() {
         let hint = "use a time zone such as Europe/Berlin or UTC";
         return Err(Failure::usage(format!("{flag}: must not be empty"), hint));
     }
-    if given == local_zone::LOCAL {
+    if input == local_zone::LOCAL {
         return local_zone::name();
     }
-    Ok(given)
+    Ok(input)
 }
 
 /// Labels of the form key=value. An empty string is an error, because a filter would select more
 /// without it.
-pub(crate) fn labels(given: &[String]) -> Result<HashMap<String, String>, Failure> {
-    if given.iter().any(String::is_empty) {
+pub(crate) fn labels(values: &[String]) -> Result<HashMap<String, String>, Failure> {
+    if values.iter().any(String::is_empty) {
         return Err(empty::error("--label"));
     }
-    label_map(given)
+    label_map(values)
 }
 
 /// Like [`labels`], but skips empty strings.
-fn label_map(given: &[String]) -> Result<HashMap<String, String>, Failure> {
-    let pairs: Vec<(String, String)> = each(given, |text| {
+fn label_map(values: &[String]) -> Result<HashMap<String, String>, Failure> {
+    let pairs: Vec<(String, String)> = each(values, |text| {
         value::label(text).map_err(unreadable("--label", exit::USAGE))
     })?;
     let mut labels = HashMap::new();
@@ -500,14 +500,14 @@ fn label_map(given: &[String]) -> Result<HashMap<String, String>, Failure> {
     Ok(labels)
 }
 
-/// What each of them is, or all that is wrong with them; an empty one is none.
+/// Parses all non-empty values, and collects all errors.
 fn each<T, C: FromIterator<T>>(
-    given: &[String],
+    values: &[String],
     read: impl Fn(&str) -> Result<T, Failure>,
 ) -> Result<C, Failure> {
     let mut errors = FlagErrors::default();
-    let given = given.iter().filter(|text| !text.is_empty());
-    let read = given.filter_map(|text| errors.note(read(text))).collect();
+    let values = values.iter().filter(|text| !text.is_empty());
+    let read = values.filter_map(|text| errors.note(read(text))).collect();
     errors.or(read)
 }
 
@@ -517,21 +517,21 @@ fn header(flag: &str, text: &str) -> Result<v1::Header, Failure> {
     Ok(v1::Header { value, ..header })
 }
 
-fn basic(flag: &str, given: &str) -> Result<v1::BasicAuth, Failure> {
-    let text = secret(flag, given)?;
+fn basic(flag: &str, input: &str) -> Result<v1::BasicAuth, Failure> {
+    let text = secret(flag, input)?;
     if text.is_empty() {
         return Ok(v1::BasicAuth::default());
     }
     value::basic(&text).map_err(unreadable(flag, exit::USAGE))
 }
 
-fn body(flag: &str, given: String) -> Result<String, Failure> {
-    let text = match given.strip_prefix('@') {
+fn body(flag: &str, input: String) -> Result<String, Failure> {
+    let text = match input.strip_prefix('@') {
         Some(path) => {
             let text = context::file(flag, path, BODY_MAX as u64)?;
             text.trim_end_matches(['\n', '\r']).to_owned()
         }
-        None => given,
+        None => input,
     };
     if text.len() > BODY_MAX {
         return Err(Failure::usage(
@@ -542,17 +542,17 @@ fn body(flag: &str, given: String) -> Result<String, Failure> {
     Ok(text)
 }
 
-/// The picture in a file; an empty path is none.
+/// Loads an image file. An empty path means no image.
 fn image(flag: &str, path: &str) -> Result<String, Failure> {
     let read = logo::read(path, Path::new(""));
-    read.map_err(|wrong| Failure::new(exit::FAILED, format!("{flag}: {wrong}"), logo::REMEDY))
+    read.map_err(|error| Failure::new(exit::FAILED, format!("{flag}: {error}"), logo::REMEDY))
 }
 
 /// `5m=CHANNEL,CHANNEL`.
 fn step(flag: &str, text: &str) -> Result<v1::RouteStep, Failure> {
-    value::step(text).map_err(|wrong| {
+    value::step(text).map_err(|error| {
         let hint = format!("use {flag} 5m=CHANNEL");
-        Failure::usage(format!("{flag}: {}", wrong.message), hint)
+        Failure::usage(format!("{flag}: {}", error.message), hint)
     })
 }
 

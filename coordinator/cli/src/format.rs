@@ -1,4 +1,5 @@
-//! Answers as JSON and as words. Scripts rely on the shapes of JSON: they stay.
+//! Formats response values as text and JSON. The JSON formats are stable, because scripts rely on
+//! them.
 
 use std::time::Duration;
 
@@ -10,14 +11,14 @@ use vigilmon_proto::v1;
 
 use crate::output::columns;
 
-/// So much of an id is shown at least; more where that alone is not the only one.
+/// The minimum length of an abbreviated ID.
 const ID_SHOWN_MIN: usize = 8;
-/// How wide a sheet about one thing is, where nothing in it is longer.
+/// The line width of a detail view. Values that cannot be wrapped may exceed it.
 pub(crate) const COLUMNS: usize = 80;
 /// The column at which the values of a detail view start.
 pub(crate) const INDENT: usize = 16;
 
-/// How many characters tell all of these ids apart; commands take as many.
+/// The prefix length that makes all of these IDs unique. Commands accept such prefixes.
 pub(crate) fn id_shown(mut ids: Vec<&str>) -> usize {
     ids.sort_unstable();
     ids.dedup();
@@ -29,27 +30,27 @@ pub(crate) fn id_shown(mut ids: Vec<&str>) -> usize {
     longest.map_or(ID_SHOWN_MIN, |same| ID_SHOWN_MIN.max(same + 1))
 }
 
-/// A time of the wire; absent ones are `null` in JSON.
+/// Converts a protobuf timestamp.
 pub(crate) fn time(at: Option<&prost_types::Timestamp>) -> Option<Time> {
     at.map(vigilmon_proto::convert::time)
 }
 
-/// Now, by the clock of this machine.
+/// The current time of the local clock.
 pub(crate) fn now() -> Time {
     vigilmon_runtime::clock::SystemClock::shared().now()
 }
 
-/// A span of the wire.
+/// Converts a protobuf duration.
 pub(crate) fn span(span: Option<&prost_types::Duration>) -> Option<Duration> {
     span.and_then(vigilmon_proto::convert::span)
 }
 
-/// A span for people: `30s`, `1h30m`.
-pub(crate) fn span_text(of: Option<&prost_types::Duration>) -> String {
-    span(of).map(duration::format).unwrap_or_default()
+/// Formats a duration: `30s`, `1h30m`.
+pub(crate) fn span_text(value: Option<&prost_types::Duration>) -> String {
+    span(value).map(duration::format).unwrap_or_default()
 }
 
-/// An age for people: `4s ago`.
+/// Formats an age: `4s ago`.
 pub(crate) fn age_text(age: Option<Duration>) -> String {
     match age {
         None => "-".to_owned(),
@@ -58,7 +59,7 @@ pub(crate) fn age_text(age: Option<Duration>) -> String {
     }
 }
 
-/// A measured span for people: `2s`, `1h4m10s`; below a second in milliseconds.
+/// Formats a measured duration: `2s`, `1h4m10s`, or milliseconds below one second.
 pub(crate) fn lasting(span: Duration) -> String {
     match span.as_secs() {
         0 => duration::rounded(span),
@@ -66,7 +67,7 @@ pub(crate) fn lasting(span: Duration) -> String {
     }
 }
 
-/// A time for people, in UTC to the second: `2026-03-01 10:02:03`.
+/// Formats a time in UTC: `2026-03-01 10:02:03`.
 pub(crate) fn time_text(at: Option<&prost_types::Timestamp>) -> String {
     let Some(at) = time(at) else {
         return "-".to_owned();
@@ -76,19 +77,19 @@ pub(crate) fn time_text(at: Option<&prost_types::Timestamp>) -> String {
         .map_or(text.clone(), |cut| cut.replace('T', " "))
 }
 
-/// A time for people where room is scarce, in UTC to the minute: `2026-03-01 10:02`.
+/// Formats a time in UTC without seconds: `2026-03-01 10:02`.
 pub(crate) fn minute_text(at: Option<&prost_types::Timestamp>) -> String {
     let text = time_text(at);
     text.get(..16).map_or(text.clone(), str::to_owned)
 }
 
-/// The day of a time, UTC: `2026-03-01`.
+/// The date in UTC: `2026-03-01`.
 pub(crate) fn day_text(at: Option<&prost_types::Timestamp>) -> String {
     let text = time_text(at);
     text.get(..10).map_or(text.clone(), str::to_owned)
 }
 
-/// The hour and minute of a time, UTC: `10:02`.
+/// The time of day in UTC: `10:02`.
 pub(crate) fn clock_text(at: Option<&prost_types::Timestamp>) -> String {
     let text = time_text(at);
     text.get(11..16).map_or(text.clone(), str::to_owned)
@@ -119,25 +120,24 @@ pub(crate) fn annotations(description: &str, runbook_url: &str) -> Vec<String> {
     lines
 }
 
-/// Lines of a sheet about one thing: a label, and pieces of text behind it, as many on a line as 80
-/// columns hold.
+/// A field of a detail view whose value is a list, wrapped between pieces at 80 columns.
 pub(crate) fn filled(
     label: &str,
     pieces: impl IntoIterator<Item = String>,
-    between: &str,
+    separator: &str,
 ) -> Vec<String> {
-    filled_behind(&field(label, ""), pieces, between, COLUMNS)
+    filled_behind(&field(label, ""), pieces, separator, COLUMNS)
 }
 
-/// A text in lines of 80 columns behind a head of blanks and a label; none of its words is broken.
-pub(crate) fn wrapped(head: &str, text: &str) -> Vec<String> {
-    wrapped_to(COLUMNS, head, text)
+/// Word-wraps `text` to 80 columns after `prefix`, with a hanging indent.
+pub(crate) fn wrapped(prefix: &str, text: &str) -> Vec<String> {
+    wrapped_to(COLUMNS, prefix, text)
 }
 
-/// The same in lines of so many columns. What stands in backquotes is to be copied, so it stays on
-/// one line where it can.
-pub(crate) fn wrapped_to(width: usize, head: &str, text: &str) -> Vec<String> {
-    let room = width.saturating_sub(columns(head));
+/// Like `wrapped`, with a custom width. Text in backticks stays on one line if it fits, so that it
+/// can be copied.
+pub(crate) fn wrapped_to(width: usize, prefix: &str, text: &str) -> Vec<String> {
+    let available = width.saturating_sub(columns(prefix));
     let mut pieces: Vec<String> = Vec::new();
     let mut quoted: Vec<&str> = Vec::new();
     for word in text.split_whitespace() {
@@ -148,7 +148,7 @@ pub(crate) fn wrapped_to(width: usize, head: &str, text: &str) -> Vec<String> {
             continue;
         }
         let whole = quoted.join(" ");
-        if columns(&whole) <= room {
+        if columns(&whole) <= available {
             pieces.push(whole);
         } else {
             pieces.extend(quoted.iter().map(ToString::to_string));
@@ -156,24 +156,24 @@ pub(crate) fn wrapped_to(width: usize, head: &str, text: &str) -> Vec<String> {
         quoted.clear();
     }
     pieces.extend(quoted.iter().map(ToString::to_string));
-    filled_behind(head, pieces, " ", width)
+    filled_behind(prefix, pieces, " ", width)
 }
 
 fn filled_behind(
     head: &str,
     pieces: impl IntoIterator<Item = String>,
-    between: &str,
+    separator: &str,
     width: usize,
 ) -> Vec<String> {
     let (mut lines, mut line) = (Vec::new(), String::new());
     for piece in pieces {
-        let wanted = columns(head) + columns(&line) + between.len() + columns(&piece);
+        let needed = columns(head) + columns(&line) + separator.len() + columns(&piece);
         if line.is_empty() {
             line = piece;
-        } else if wanted + between.trim_end().len() <= width {
-            line = line + between + &piece;
+        } else if needed + separator.trim_end().len() <= width {
+            line = line + separator + &piece;
         } else {
-            lines.push(line + between.trim_end());
+            lines.push(line + separator.trim_end());
             line = piece;
         }
     }
@@ -181,11 +181,11 @@ fn filled_behind(
     let indent = " ".repeat(columns(head));
     let lines = lines.into_iter().enumerate();
     lines
-        .map(|(place, line)| format!("{}{line}", if place == 0 { head } else { &indent }))
+        .map(|(index, line)| format!("{}{line}", if index == 0 { head } else { &indent }))
         .collect()
 }
 
-/// A text, or `null` when it is empty.
+/// A JSON string, or `null` if `text` is empty.
 pub(crate) fn text(text: &str) -> Value {
     if text.is_empty() {
         Value::Null
@@ -194,7 +194,7 @@ pub(crate) fn text(text: &str) -> Value {
     }
 }
 
-/// How a token stands at `now`, of the API or of agents: good, expired or revoked.
+/// The state of an API token or agent token at `now`: `good`, `expired` or `revoked`.
 pub(crate) fn token_state(
     revoked: Option<&prost_types::Timestamp>,
     expires: Option<&prost_types::Timestamp>,
@@ -216,14 +216,13 @@ pub(crate) fn token_state_text(state: &str) -> String {
     }
 }
 
-/// A time as JSON.
+/// An RFC 3339 string, or `null`.
 pub(crate) fn time_json(at: Option<&prost_types::Timestamp>) -> Value {
     time(at).map_or(Value::Null, |at| json!(at.to_rfc3339()))
 }
 
-/// The word of an outcome.
-pub(crate) fn outcome(of: i32) -> &'static str {
-    match v1::Outcome::try_from(of) {
+pub(crate) fn outcome(value: i32) -> &'static str {
+    match v1::Outcome::try_from(value) {
         Ok(v1::Outcome::Up) => "up",
         Ok(v1::Outcome::Degraded) => "degraded",
         Ok(v1::Outcome::Down) => "down",
@@ -232,18 +231,18 @@ pub(crate) fn outcome(of: i32) -> &'static str {
     }
 }
 
-/// The vote that a standing is.
-pub(crate) fn vote(of: i32) -> &'static str {
-    match v1::Standing::try_from(of) {
+/// The vote that corresponds to a `v1::Standing`.
+pub(crate) fn vote(value: i32) -> &'static str {
+    match v1::Standing::try_from(value) {
         Ok(v1::Standing::Failing) => "down",
         Ok(v1::Standing::Passing) => "up",
         _ => "none",
     }
 }
 
-/// The word of a status of monitors.
-pub(crate) fn status(of: i32) -> &'static str {
-    match v1::MonitorStatus::try_from(of) {
+/// The name of a `v1::MonitorStatus`.
+pub(crate) fn status(value: i32) -> &'static str {
+    match v1::MonitorStatus::try_from(value) {
         Ok(v1::MonitorStatus::Up) => "up",
         Ok(v1::MonitorStatus::Degraded) => "degraded",
         Ok(v1::MonitorStatus::Down) => "down",
@@ -252,20 +251,18 @@ pub(crate) fn status(of: i32) -> &'static str {
     }
 }
 
-/// The word behind a prefix of the wire's enums: `SCOPE_GLOBAL` → `global`.
+/// Converts a protobuf enum name for display: `SCOPE_GLOBAL` → `global`.
 pub(crate) fn word(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix)
         .unwrap_or(name)
         .to_ascii_lowercase()
 }
 
-/// The word of a severity.
-pub(crate) fn severity(of: i32) -> String {
-    let severity = v1::Severity::try_from(of).unwrap_or_default();
+pub(crate) fn severity(value: i32) -> String {
+    let severity = v1::Severity::try_from(value).unwrap_or_default();
     word(severity.as_str_name(), "SEVERITY_")
 }
 
-/// A reason as JSON.
 pub(crate) fn reason_json(reason: Option<&v1::Reason>) -> Value {
     match reason {
         None => Value::Null,
@@ -277,7 +274,7 @@ pub(crate) fn reason_json(reason: Option<&v1::Reason>) -> Value {
     }
 }
 
-/// A reason for people: its text, else its code.
+/// The reason's text, or its code if it has no text.
 pub(crate) fn reason_text(reason: Option<&v1::Reason>) -> String {
     match reason {
         None => String::new(),
@@ -299,30 +296,29 @@ pub(crate) fn phases_json(phases: Option<&v1::Phases>) -> Value {
     })
 }
 
-/// What a check saw beside its outcome, as JSON.
-pub(crate) fn observation_json(seen: Option<&v1::Observation>) -> Value {
-    match seen {
+pub(crate) fn observation_json(observation: Option<&v1::Observation>) -> Value {
+    match observation {
         None => Value::Null,
-        Some(seen) => json!({
-            "status_code": seen.status_code,
-            "address": text(&seen.address),
-            "body_excerpt": text(&seen.body_excerpt),
-            "assertions": seen.assertions,
-            "redirects": seen.redirects,
-            "certificate_not_after": time_json(seen.certificate_not_after.as_ref()),
-            "hint": text(&seen.hint),
+        Some(observation) => json!({
+            "status_code": observation.status_code,
+            "address": text(&observation.address),
+            "body_excerpt": text(&observation.body_excerpt),
+            "assertions": observation.assertions,
+            "redirects": observation.redirects,
+            "certificate_not_after": time_json(observation.certificate_not_after.as_ref()),
+            "hint": text(&observation.hint),
         }),
     }
 }
 
-/// A latency for people: `12 ms`.
-pub(crate) fn latency_text(took: Option<&prost_types::Duration>) -> String {
-    match span(took) {
+/// Formats a latency: `12 ms`.
+pub(crate) fn latency_text(latency: Option<&prost_types::Duration>) -> String {
+    match span(latency) {
         None => "-".to_owned(),
-        Some(took) if took < Duration::from_millis(10) => {
-            format!("{:.1} ms", took.as_secs_f64() * 1000.0)
+        Some(latency) if latency < Duration::from_millis(10) => {
+            format!("{:.1} ms", latency.as_secs_f64() * 1000.0)
         }
-        Some(took) => format!("{} ms", took.as_millis()),
+        Some(latency) => format!("{} ms", latency.as_millis()),
     }
 }
 

@@ -1,4 +1,5 @@
-//! `vigilmon`: runs everything in one process (`up`), and is the command line of a coordinator.
+//! The `vigilmon` CLI: the client of a coordinator, and `up`, which runs a whole installation in
+//! one process.
 
 use std::process::ExitCode;
 
@@ -68,11 +69,11 @@ pub(crate) struct Arguments {
     command: commands::Command,
 }
 
-/// What is wrong with the arguments. The usage line names what was given as if it had to be, so
-/// what variables give is left out of it.
+/// Recreates a usage error without environment variables, because clap's usage line shows every
+/// supplied argument as required.
 fn refused(error: clap::Error) -> clap::Error {
     if !error.use_stderr() {
-        // Help names the variables.
+        // Help output must still list the variables.
         return error;
     }
     let bare = |arg: Arg| arg.env(None::<&'static str>);
@@ -81,14 +82,14 @@ fn refused(error: clap::Error) -> clap::Error {
     command.try_get_matches().err().unwrap_or(error)
 }
 
-/// The first argument with a character that looks like another, as texts from pages and chats have them. It
-/// is named by its place: it may be a secret. What was `said` may name that character itself, and what
-/// to do about it.
-fn lookalike(arguments: impl Iterator<Item = String>, said: &str) -> Option<String> {
+/// A hint about the first argument with a lookalike character, as pasted from web pages and chats.
+/// The argument is identified by position, because it may be a secret. There is no hint if
+/// `error_text` already identifies the character.
+fn lookalike(arguments: impl Iterator<Item = String>, error_text: &str) -> Option<String> {
     let mut arguments = arguments.enumerate();
-    arguments.find_map(|(place, argument)| {
+    arguments.find_map(|(index, argument)| {
         let (at, one) = Lookalike::first(&argument)?;
-        if said.contains("(U+") || said.contains(&format!("`{}`", one.character)) {
+        if error_text.contains("(U+") || error_text.contains(&format!("`{}`", one.character)) {
             return None;
         }
         let remedy = match (at, one.meant) {
@@ -97,20 +98,19 @@ fn lookalike(arguments: impl Iterator<Item = String>, said: &str) -> Option<Stri
         };
         let at = at + 1;
         Some(format!(
-            "hint: argument {place} contains {one} at position {at}: {remedy}, unless it is intentional"
+            "hint: argument {index} contains {one} at position {at}: {remedy}, unless it is intentional"
         ))
     })
 }
 
-/// Says so beside an error that does not name such a character itself.
-fn hint_lookalike(said: &str) {
+fn hint_lookalike(error_text: &str) {
     let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
-    if let Some(hint) = lookalike(arguments, said) {
+    if let Some(hint) = lookalike(arguments, error_text) {
         output::note(&hint);
     }
 }
 
-/// The whole program, from its arguments to its exit code.
+/// Parses the arguments, runs the command and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
     let parsed = environment::matches::<Arguments>().and_then(|matches| {
@@ -140,8 +140,8 @@ pub fn main() -> ExitCode {
         Err(failure) => {
             output::failure(&failure);
             if matches!(failure.code, exit::FAILED | exit::USAGE | exit::NOT_FOUND) {
-                let said = [&failure.messages[..], &failure.remedies, &[failure.hint]];
-                hint_lookalike(&said.concat().concat());
+                let error_text = [&failure.messages[..], &failure.remedies, &[failure.hint]];
+                hint_lookalike(&error_text.concat().concat());
             }
             ExitCode::from(failure.code)
         }
@@ -154,8 +154,8 @@ mod tests {
 
     #[test]
     fn an_argument_from_a_page_is_named_by_its_place() {
-        let said_with = |arguments: &[&str], said: &str| {
-            lookalike(arguments.iter().map(ToString::to_string), said)
+        let said_with = |arguments: &[&str], error_text: &str| {
+            lookalike(arguments.iter().map(ToString::to_string), error_text)
         };
         let named = |arguments: &[&str]| said_with(arguments, "");
         let dash = named(&[
@@ -166,9 +166,9 @@ mod tests {
             "–http",
             "https://example.com",
         ]);
-        let said = "argument 4 contains a typographic dash (U+2013) at position 1: use `--`";
+        let error_text = "argument 4 contains a typographic dash (U+2013) at position 1: use `--`";
         assert!(
-            dash.as_deref().is_some_and(|hint| hint.contains(said)),
+            dash.as_deref().is_some_and(|hint| hint.contains(error_text)),
             "{dash:?}"
         );
         let secret = named(&["vigilmon", "hunter2\u{a0}"]).unwrap();

@@ -1,4 +1,4 @@
-//! `vigilmon`.
+//! The entry point of the `vigilmon` binary.
 
 /// Unlike glibc's allocator, it returns the memory of large requests to the operating system.
 #[global_allocator]

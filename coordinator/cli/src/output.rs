@@ -1,4 +1,4 @@
-//! The one place that prints: data on stdout, `error:` and `hint:` lines on stderr.
+//! All CLI output: data on stdout, `error:` and `hint:` lines on stderr.
 
 use std::io::Write;
 
@@ -16,15 +16,14 @@ mod selected_project;
 pub(crate) use fit::{GAP, columns, cut, wrapped};
 pub(crate) use selected_project::{select_project, with_selected_project};
 
-/// How data is printed.
+/// The output formats that all commands support.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Table,
-    /// For scripts.
     Json,
-    /// The values of JSON, for people who read more than they script.
+    /// The same data as JSON.
     Yaml,
 }
 
@@ -43,7 +42,7 @@ pub(crate) enum Output {
 }
 
 impl Output {
-    /// The format, if it is one that all commands know.
+    /// `None` for a format that only some commands support.
     pub(crate) const fn format(self) -> Option<Format> {
         match self {
             Self::Table => Some(Format::Table),
@@ -54,7 +53,7 @@ impl Output {
     }
 }
 
-/// Width of tables where stdout is no terminal.
+/// The table width if stdout is not a terminal.
 const WIDTH: u16 = 80;
 /// One system call per line would dominate the time for a long list.
 const LINES_PER_WRITE: usize = 1000;
@@ -70,8 +69,8 @@ pub(crate) fn lines<T: AsRef<str>>(lines: &[T]) {
     }
 }
 
-/// Prints a line of data. Where nobody reads any more (`| head`) nothing is left to do; where it
-/// cannot be written (a full disk) the command has failed.
+/// Prints a line to stdout. Exits with success if the pipe is closed (`| head`), and with failure
+/// on other errors, such as a full disk.
 fn put(line: &str) {
     judge(now(line));
 }
@@ -85,20 +84,20 @@ fn judge(printed: std::io::Result<()>) {
     std::process::exit(exit::FAILED.into());
 }
 
-/// Prints a line of data at once; an error says that nobody reads any more.
+/// Prints a line to stdout and flushes it. The caller handles errors, such as a closed pipe.
 pub(crate) fn now(line: &str) -> std::io::Result<()> {
     let mut out = anstream::stdout();
     writeln!(out, "{line}")?;
     out.flush()
 }
 
-/// Prints data as it is.
+/// Writes raw bytes to stdout.
 pub(crate) fn bytes(data: &[u8]) {
     let mut out = std::io::stdout().lock();
     judge(out.write_all(data).and_then(|()| out.flush()));
 }
 
-/// Prints values for scripts; as JSON where the format is for people.
+/// Prints structured data. The table format falls back to JSON.
 pub(crate) fn data(format: Format, value: &Value) {
     match format {
         Format::Table | Format::Json => put(&json(value)),
@@ -127,8 +126,8 @@ fn json_array(items: impl Iterator<Item = Value>, mut print: impl FnMut(&str)) {
     print("]");
 }
 
-/// Values as JSON. Control characters that JSON lets stand as they are (U+007F to U+009F) are
-/// escaped too: a terminal may take them for commands.
+/// Pretty-prints JSON. Also escapes U+007F to U+009F, which JSON allows but a terminal may
+/// interpret as control codes.
 fn json(value: &Value) -> String {
     let mut text = String::new();
     for c in format!("{value:#}").chars() {
@@ -140,39 +139,37 @@ fn json(value: &Value) -> String {
     text
 }
 
-/// The same values as YAML. What YAML would read as something else (`no`, `1.0`, `2026-03-01`)
-/// stands in quotes.
+/// Serializes to YAML. Strings that look like another type (`no`, `1.0`, `2026-03-01`) are quoted.
 pub(crate) fn yaml(value: &Value) -> String {
     serde_saphyr::to_string(value).expect("JSON's values are all known to YAML")
 }
 
-/// Prints a sentence of data. On a terminal its words are not broken; elsewhere it is one line.
+/// Prints a sentence to stdout, word-wrapped only on a terminal.
 pub(crate) fn sentence(text: &str) {
     lines(&readable("", text, terminal_width(std::io::stdout())));
 }
 
-/// Prints a note for people beside the data.
+/// Prints a note to stderr.
 pub(crate) fn note(text: &str) {
     complain("", text);
 }
 
-/// Prints what went wrong, and the remedy where there is one.
+/// Prints an error, followed by `hint` unless it is empty.
 pub(crate) fn error(message: &str, hint: &str) {
     complain("error: ", message);
     self::hint(hint);
 }
 
-/// Prints a remedy, where there is one.
 fn hint(text: &str) {
     if !text.is_empty() {
         complain("hint: ", text);
     }
 }
 
-/// Prints to stderr: as [`sentence`], behind a head. Tokens are masked.
-fn complain(head: &str, text: &str) {
+/// Like [`sentence`], but prints to stderr after a prefix. Tokens are masked.
+fn complain(prefix: &str, text: &str) {
     let text = with_selected_project(text);
-    for line in readable(head, &mask_tokens(&text), terminal_width(std::io::stderr())) {
+    for line in readable(prefix, &mask_tokens(&text), terminal_width(std::io::stderr())) {
         eprintln!("{line}");
     }
 }
@@ -181,36 +178,35 @@ fn terminal_width(stream: impl std::os::fd::AsFd) -> Option<usize> {
     terminal_size::terminal_size_of(stream).map(|(width, _)| width.0.into())
 }
 
-/// A text as it is printed: wrapped for a terminal of so many columns where it is longer. Without
-/// one it stays as it is, for scripts that look for a phrase.
-fn readable(head: &str, text: &str, width: Option<usize>) -> Vec<String> {
-    let whole = format!("{head}{text}");
+/// Wraps text to the terminal width. Without a terminal it is not wrapped, so that scripts can
+/// search for a phrase.
+fn readable(prefix: &str, text: &str, width: Option<usize>) -> Vec<String> {
+    let whole = format!("{prefix}{text}");
     let fits = |width: &usize| whole.lines().all(|line| columns(line) <= *width);
     match width.filter(|width| !fits(width)) {
         None => vec![whole],
         Some(width) => {
-            let indent = " ".repeat(head.len());
-            let heads = std::iter::once(head).chain(std::iter::repeat(indent.as_str()));
-            let lines = heads.zip(text.lines());
+            let indent = " ".repeat(prefix.len());
+            let prefixes = std::iter::once(prefix).chain(std::iter::repeat(indent.as_str()));
+            let lines = prefixes.zip(text.lines());
             lines
-                .flat_map(|(head, line)| format::wrapped_to(width, head, line))
+                .flat_map(|(prefix, line)| format::wrapped_to(width, prefix, line))
                 .collect()
         }
     }
 }
 
-/// Prints why a command ends badly.
 pub(crate) fn failure(failure: &Failure) {
-    for (place, message) in failure.messages.iter().enumerate() {
+    for (index, message) in failure.messages.iter().enumerate() {
         error(
             message,
-            failure.remedies.get(place).map_or("", String::as_str),
+            failure.remedies.get(index).map_or("", String::as_str),
         );
     }
     hint(&failure.hint);
 }
 
-/// Prints everything that is wrong with an input.
+/// Prints each validation problem with its remedy.
 pub(crate) fn problems(problems: &Problems) {
     for problem in problems.as_slice() {
         error(
@@ -220,7 +216,7 @@ pub(crate) fn problems(problems: &Problems) {
     }
 }
 
-/// How wide a line may be: the terminal's width, else [`WIDTH`].
+/// The terminal width, or [`WIDTH`] without a terminal.
 pub(crate) fn width() -> usize {
     terminal_size::terminal_size()
         .map_or(WIDTH, |(width, _)| width.0)
@@ -228,40 +224,40 @@ pub(crate) fn width() -> usize {
 }
 
 /// Whether [`table`] prints these rows without shortening any cell.
-pub(crate) fn fits<const N: usize>(head: &[&str; N], rows: &[[String; N]]) -> bool {
-    fit::fits(head, rows, width())
+pub(crate) fn fits<const N: usize>(header: &[&str; N], rows: &[[String; N]]) -> bool {
+    fit::fits(header, rows, width())
 }
 
-/// Prints a table, as wide as the terminal, else [`WIDTH`]: a line for each row. Columns whose head
-/// ends in `…` give way: what does not fit into them loses its middle; JSON has all of it.
-pub(crate) fn table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
+/// Prints one line per row, within the terminal width or [`WIDTH`]. Columns whose header ends in
+/// `…` can shrink, which elides the middle of long cells. JSON output has the full values.
+pub(crate) fn table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
     if rows.is_empty() {
         eprintln!("none");
         return;
     }
-    let (head, rows) = fit::fit(head, rows, width());
-    lines(&fit::aligned(&head, &rows));
+    let (header, rows) = fit::fit(header, rows, width());
+    lines(&fit::aligned(&header, &rows));
 }
 
-/// Prints a table whose cells are to be read whole: on a terminal those of columns whose head ends in
-/// `…` are wrapped, elsewhere a row is one line, however long.
-pub(crate) fn whole_table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
+/// Prints a table without shortening cells. On a terminal, columns whose header ends in `…` wrap.
+/// Otherwise, each row is one line.
+pub(crate) fn whole_table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
     let width = terminal_width(std::io::stdout()).unwrap_or(usize::MAX);
-    print_wrapped(head, rows, width);
+    print_wrapped(header, rows, width);
 }
 
 /// Like [`table`], but cells continue on the next line instead of being shortened.
-pub(crate) fn wrapped_table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) {
-    print_wrapped(head, rows, width());
+pub(crate) fn wrapped_table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
+    print_wrapped(header, rows, width());
 }
 
-fn print_wrapped<const N: usize>(head: [&str; N], rows: Vec<[String; N]>, width: usize) {
+fn print_wrapped<const N: usize>(header: [&str; N], rows: Vec<[String; N]>, width: usize) {
     if rows.is_empty() {
         eprintln!("none");
         return;
     }
-    let (head, rows) = fit::wrap(head, rows, width);
-    lines(&fit::aligned(&head, &rows));
+    let (header, rows) = fit::wrap(header, rows, width);
+    lines(&fit::aligned(&header, &rows));
 }
 
 #[cfg(test)]

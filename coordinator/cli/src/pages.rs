@@ -1,12 +1,12 @@
-//! Lists of the public API, read page by page.
+//! Pagination of the API's list methods.
 
 use crate::failure::Failure;
 
 /// Requests the largest page that the coordinator allows.
 pub(crate) const LARGEST: i32 = i32::MAX;
 
-/// All items of a list. `page` reads the page that a token names and says which token the next one
-/// has; empty before the first and behind the last.
+/// Fetches all items. `page` fetches the page for a token and returns the next token. The token is
+/// empty before the first page and after the last.
 pub(crate) async fn all<T>(
     mut page: impl AsyncFnMut(String) -> Result<(Vec<T>, String), Failure>,
 ) -> Result<Vec<T>, Failure> {
@@ -16,46 +16,44 @@ pub(crate) async fn all<T>(
     Ok(every.await?.items)
 }
 
-/// The beginning of a list.
+/// A list that may be incomplete.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Part<T> {
-    /// Its items.
     pub(crate) items: Vec<T>,
-    /// The token of the page behind them; empty where they are all.
+    /// The token of the next page, or empty if the list is complete.
     pub(crate) next: String,
 }
 
 impl<T> Part<T> {
-    /// Whether there are others behind these.
     pub(crate) const fn is_cut(&self) -> bool {
         !self.next.is_empty()
     }
 }
 
-/// Items of a list from a page on, at most `wanted`. As [`all`]; `page` is also given how many are
-/// still wanted and answers no more than that.
+/// Like [`all`], but starts at the token `from` and fetches at most `limit` items. `page` also
+/// receives the remaining count, which it must not exceed.
 pub(crate) async fn up_to<T>(
-    wanted: usize,
+    limit: usize,
     from: String,
     mut page: impl AsyncFnMut(usize, String) -> Result<(Vec<T>, String), Failure>,
 ) -> Result<Part<T>, Failure> {
     let mut items = Vec::new();
     let mut next = from;
-    while items.len() < wanted {
-        let (more, token) = page(wanted - items.len(), next).await?;
+    while items.len() < limit {
+        let (more, token) = page(limit - items.len(), next).await?;
         items.extend(more);
         next = token;
         if next.is_empty() {
             break;
         }
     }
-    items.truncate(wanted);
+    items.truncate(limit);
     Ok(Part { items, next })
 }
 
-/// The size of a page that has no more items than are wanted.
-pub(crate) fn size(wanted: usize) -> i32 {
-    i32::try_from(wanted).unwrap_or(i32::MAX)
+/// The page size for at most `limit` items.
+pub(crate) fn size(limit: usize) -> i32 {
+    i32::try_from(limit).unwrap_or(i32::MAX)
 }
 
 #[cfg(test)]
@@ -80,8 +78,8 @@ mod tests {
     #[tokio::test]
     async fn no_page_is_read_behind_what_is_wanted() {
         let mut asked = Vec::new();
-        let some = up_to(3, String::new(), async |wanted, token| {
-            asked.push(wanted);
+        let some = up_to(3, String::new(), async |limit, token| {
+            asked.push(limit);
             Ok(read(&token))
         });
         assert_eq!(some.await.unwrap().items, [0, 1, 2]);
@@ -90,8 +88,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_part_says_whether_and_where_the_list_goes_on() {
-        let part = async |wanted, from: &str| {
-            let part = up_to(wanted, from.to_owned(), async |_, token| Ok(read(&token)));
+        let part = async |limit, from: &str| {
+            let part = up_to(limit, from.to_owned(), async |_, token| Ok(read(&token)));
             part.await.unwrap()
         };
         let first = part(2, "").await;

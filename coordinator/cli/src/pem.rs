@@ -1,5 +1,5 @@
-//! Certificates and keys as flags and configuration files name them: a file, `env:NAME`, or the PEM itself, which
-//! `export` writes.
+//! Loads certificates and keys for flags and configuration files, from a path, `env:NAME`, or the
+//! inline PEM that `export` writes.
 
 use std::fs::File;
 use std::io::Read;
@@ -8,16 +8,17 @@ use std::path::Path;
 use vigilmon_common::text;
 use vigilmon_runtime::files::VALUE_MAX;
 
-/// The PEM; an empty text is none. Files are named relative to the folder.
+/// Returns the PEM, or an empty string for empty input. Relative paths are resolved against
+/// `directory`.
 ///
 /// # Errors
-/// It cannot be read. The message shows nothing of a key.
-pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
-    let given = given.trim();
-    if given.is_empty() || is_pem(given) {
-        return Ok(given.to_owned());
+/// The source cannot be read or is not PEM. The message never quotes its contents.
+pub(crate) fn read(input: &str, directory: &Path) -> Result<String, String> {
+    let input = input.trim();
+    if input.is_empty() || is_pem(input) {
+        return Ok(input.to_owned());
     }
-    if let Some(name) = given.strip_prefix("env:") {
+    if let Some(name) = input.strip_prefix("env:") {
         return match std::env::var(name) {
             Ok(text) if is_pem(&text) => Ok(text),
             Ok(_) => Err(format!(
@@ -28,7 +29,7 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
             )),
         };
     }
-    let path = folder.join(given.strip_prefix('@').unwrap_or(given));
+    let path = directory.join(input.strip_prefix('@').unwrap_or(input));
     let shown = path.display();
     // Read once: it may be a pipe.
     let mut bytes = Vec::new();
@@ -50,7 +51,7 @@ pub(crate) fn read(given: &str, folder: &Path) -> Result<String, String> {
     }
 }
 
-/// What to do about a file that is no text.
+/// The hint for a binary file.
 const MAKE_PEM: &str = "convert DER with `openssl x509 -inform der -in FILE`, or .p12 and .pfx \
                         with `openssl pkcs12 -nodes -in FILE`";
 
@@ -64,16 +65,16 @@ mod tests {
 
     #[test]
     fn pem_is_a_file_beside_the_one_that_names_it_or_the_text_itself() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----";
-        std::fs::write(folder.path().join("ca.pem"), pem).unwrap();
-        std::fs::write(folder.path().join("ca.der"), [0x30, 0x82, 0xff, 0xfe]).unwrap();
-        std::fs::write(folder.path().join("empty"), "").unwrap();
+        std::fs::write(directory.path().join("ca.pem"), pem).unwrap();
+        std::fs::write(directory.path().join("ca.der"), [0x30, 0x82, 0xff, 0xfe]).unwrap();
+        std::fs::write(directory.path().join("empty"), "").unwrap();
         let chain = format!("0 s:CN = example.com\n{pem}");
-        std::fs::write(folder.path().join("chain"), &chain).unwrap();
-        let read = |given: &str| read(given, folder.path());
-        for given in ["ca.pem", "@ca.pem", pem] {
-            assert_eq!(read(given).as_deref(), Ok(pem), "{given}");
+        std::fs::write(directory.path().join("chain"), &chain).unwrap();
+        let read = |input: &str| read(input, directory.path());
+        for input in ["ca.pem", "@ca.pem", pem] {
+            assert_eq!(read(input).as_deref(), Ok(pem), "{input}");
         }
         assert_eq!(
             read("chain"),
@@ -81,15 +82,15 @@ mod tests {
             "as `openssl s_client -showcerts` prints it"
         );
         assert_eq!(read(" ").as_deref(), Ok(""));
-        for (given, said) in [
+        for (input, said) in [
             ("ca.der", "convert DER with `openssl x509"),
             ("ca.der", "ca.der contains no PEM data; convert"),
             ("empty", "PEM"),
             ("gone.pem", "cannot read"),
             ("env:VIGILMON_NO_SUCH_VARIABLE", "is not set"),
         ] {
-            let wrong = read(given).unwrap_err();
-            assert!(wrong.contains(said), "{given}: {wrong}");
+            let wrong = read(input).unwrap_err();
+            assert!(wrong.contains(said), "{input}: {wrong}");
         }
     }
 }

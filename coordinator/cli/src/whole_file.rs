@@ -1,12 +1,11 @@
-//! Files that are written whole or not at all: they grow beside their place and are moved there.
+//! Atomic file replacement: writes a temporary file in the same directory, then renames it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// A file that is being written. What stood in its place stays until [`WholeFile::finish`], and for good
-/// where this is dropped before.
+/// A file that is being written. The target is unchanged unless [`AtomicFile::finish`] is called.
 pub(crate) struct WholeFile {
     file: File,
     beside: PathBuf,
@@ -14,27 +13,26 @@ pub(crate) struct WholeFile {
 }
 
 impl WholeFile {
-    /// Begins a file that will have this mode.
     pub(crate) fn create(target: &Path, mode: u32) -> io::Result<Self> {
         let mut name = target.file_name().unwrap_or_default().to_owned();
         name.push(".new");
-        let beside = target.with_file_name(name);
-        // What a broken attempt left there would keep its owner and its mode.
-        let _ = fs::remove_file(&beside);
+        let temporary = target.with_file_name(name);
+        // A file left by a failed attempt would keep its owner and mode.
+        let _ = fs::remove_file(&temporary);
         let mut options = OpenOptions::new();
         let file = options
             .write(true)
             .create_new(true)
             .mode(mode)
-            .open(&beside)?;
+            .open(&temporary)?;
         Ok(Self {
             file,
-            beside,
+            beside: temporary,
             target: target.to_owned(),
         })
     }
 
-    /// Moves it to its place once it is on the disk.
+    /// Syncs the file to disk and renames it to the target.
     pub(crate) fn finish(self) -> io::Result<()> {
         self.file.sync_all()?;
         fs::rename(&self.beside, &self.target)
@@ -53,7 +51,7 @@ impl Write for WholeFile {
 
 impl Drop for WholeFile {
     fn drop(&mut self) {
-        // After `finish` there is none any more.
+        // After `finish`, the temporary file no longer exists.
         let _ = fs::remove_file(&self.beside);
     }
 }

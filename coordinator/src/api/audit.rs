@@ -1,4 +1,4 @@
-//! The audit log, newest first.
+//! Lists the audit log, newest first.
 
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::{time, timestamp};
@@ -12,8 +12,8 @@ pub(crate) async fn list(
     request: v1::ListAuditEntriesRequest,
 ) -> Result<v1::ListAuditEntriesResponse> {
     let size = page::size(request.page_size)?;
-    let place = page::token(&request.page_token, read_place)?;
-    let before = place.unwrap_or((Time::FAR_FUTURE, PendingId::START));
+    let position = page::token(&request.page_token, read_place)?;
+    let before = position.unwrap_or((Time::FAR_FUTURE, PendingId::START));
     let mut found = ctx.audit(before, size + 1).await?;
     if let Some(since) = request.since.as_ref().map(time) {
         found.retain(|entry| entry.at >= since);
@@ -36,7 +36,7 @@ fn to_wire(entry: &AuditEntry) -> v1::AuditEntry {
     }
 }
 
-/// Where an entry stands in the log.
+/// Encodes an entry's position in the log.
 fn write_place(entry: &AuditEntry) -> String {
     let PendingId { commit, place } = entry.place;
     format!("a:{}:{}:{place}", entry.at.as_millis(), commit.0)

@@ -117,35 +117,35 @@ struct ValidatedChannel {
 /// otherwise valid channel, so that a conflict takes precedence.
 async fn validate(
     ctx: &Editor,
-    given: Option<v1::Channel>,
+    input: Option<v1::Channel>,
     mask: &[String],
     stored: Option<&Channel>,
 ) -> Result<ValidatedChannel> {
-    let given = error::required(given, "channel")?;
+    let input = error::required(input, "channel")?;
     let fields = mask.iter().map(|path| mask_field(path));
     let fields = fields.collect::<Result<Vec<_>>>()?;
     // Without a mask, an update sets the fields that are not empty.
-    let sets = |field, is_given: bool| match fields[..] {
-        [] => is_given || stored.is_none(),
+    let sets = |field, is_set: bool| match fields[..] {
+        [] => is_set || stored.is_none(),
         _ => fields.contains(&field),
     };
     let mut problems = Problems::none();
-    let name = sets("name", !given.name.is_empty()).then(|| name(&given.name, &mut problems));
-    let time_zone = sets("time_zone", !given.time_zone.is_empty())
-        .then(|| Zone::parse(&given.time_zone, &mut problems));
-    let sealed = if sets("kind", given.kind.is_some()) {
-        trust::check_recipients(ctx, given.kind.as_ref(), &mut problems);
+    let name = sets("name", !input.name.is_empty()).then(|| name(&input.name, &mut problems));
+    let time_zone = sets("time_zone", !input.time_zone.is_empty())
+        .then(|| Zone::parse(&input.time_zone, &mut problems));
+    let sealed = if sets("kind", input.kind.is_some()) {
+        trust::check_recipients(ctx, input.kind.as_ref(), &mut problems);
         let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
         checker
-            .seal_waiting(given.kind, kept, &mut problems)
+            .seal_waiting(input.kind, kept, &mut problems)
             .await?
     } else {
         None
     };
     // An empty fallback clears the stored one, so it does not apply to a new channel.
-    let has_fallback = !given.fallback.is_empty();
+    let has_fallback = !input.fallback.is_empty();
     let sets_fallback = sets("fallback", has_fallback) && (has_fallback || stored.is_some());
-    let fallback = sets_fallback.then_some(given.fallback);
+    let fallback = sets_fallback.then_some(input.fallback);
     if !problems.is_empty() {
         error::combine_problems(problems, check_fallback(ctx, stored, fallback.as_deref()))?;
     }
@@ -164,18 +164,18 @@ async fn validate(
 /// Like [`validate`], including the checks that it leaves to the engine.
 async fn dry_run(
     ctx: &Editor,
-    given: Option<v1::Channel>,
+    input: Option<v1::Channel>,
     mask: &[String],
     stored: Option<&Channel>,
 ) -> Result<()> {
-    let name = given.as_ref().map_or("", |it| &it.name);
+    let name = input.as_ref().map_or("", |it| &it.name);
     let taken = names::in_use(
         ctx,
         Object::Channel,
         name,
         stored.map_or("", |it| it.name.as_str()),
     );
-    let valid = validate(ctx, given, mask, stored).await;
+    let valid = validate(ctx, input, mask, stored).await;
     let fallback = valid.map(|it| it.options.fallback);
     error::combine_problems(
         taken,

@@ -1,7 +1,8 @@
-//! The configuration as a whole: planned on a copy of what exists, applied by the engine.
+//! Plans, applies and exports the entire configuration. A plan is computed on a snapshot and
+//! applied by the engine.
 //!
-//! Drafts and secrets are read here, as for single objects: a secret that equals the stored one
-//! is no change. Only an admin's export with `show_secrets` returns secrets.
+//! Drafts and secrets are parsed as for single objects, so a secret that equals the stored one is
+//! not a change. Only an admin's export with `show_secrets` returns secrets.
 
 use std::collections::BTreeMap;
 
@@ -41,22 +42,22 @@ const PROBLEMS_MAX: usize = 10_000;
 
 pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
     let planned = planned(ctx, request.configuration, request.prune).await?;
-    let mut answer = v1::PlanResponse {
+    let mut response = v1::PlanResponse {
         etag: planned.on.etag.clone(),
         ..v1::PlanResponse::default()
     };
     match planned.plan {
         Ok(plan) => {
-            answer.unchanged = count(plan.unchanged);
-            answer.steps = plan_steps(ctx, &planned.on, &plan);
-            RegionGrowth::of(&plan).warn(ctx, &mut answer.steps, false);
-            answer.unheard = planned.unheard;
-            answer.notes = [plan.notes, plan.references.notes].concat();
-            add_warnings(&mut answer.steps, &planned.moved);
+            response.unchanged = count(plan.unchanged);
+            response.steps = plan_steps(ctx, &planned.on, &plan);
+            RegionGrowth::of(&plan).warn(ctx, &mut response.steps, false);
+            response.unheard = planned.unheard;
+            response.notes = [plan.notes, plan.references.notes].concat();
+            add_warnings(&mut response.steps, &planned.moved);
         }
-        Err(problems) => answer.problems = problems_to_wire(&problems),
+        Err(problems) => response.problems = problems_to_wire(&problems),
     }
-    Ok(answer)
+    Ok(response)
 }
 
 pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
@@ -72,18 +73,18 @@ pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1:
         // Only admins manage regions. Anyone may list the existing ones unchanged.
         ctx.require(RequiredRole::Admin, None)?;
     }
-    let mut answer = v1::ApplyResponse {
+    let mut response = v1::ApplyResponse {
         unchanged: count(plan.unchanged),
         steps: plan_steps(ctx, &planned.on, &plan),
         secrets: planned.made,
         notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
         unheard: planned.unheard,
     };
-    add_warnings(&mut answer.steps, &planned.moved);
+    add_warnings(&mut response.steps, &planned.moved);
     let growth = RegionGrowth::of(&plan);
     ctx.apply(plan).await?;
-    growth.warn(ctx, &mut answer.steps, true);
-    Ok(answer)
+    growth.warn(ctx, &mut response.steps, true);
+    Ok(response)
 }
 
 pub(crate) async fn validate_plan(ctx: &Editor, request: v1::PlanRequest) -> Result<()> {
@@ -170,8 +171,8 @@ fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecret
     }
 }
 
-fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
-    let mut steps = ChangeList::of(on, plan).steps(plan, &ctx.incidents(true));
+fn plan_steps(ctx: &Viewer, current: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
+    let mut steps = ChangeList::of(current, plan).steps(plan, &ctx.incidents(true));
     let now = ctx.now();
     let with_agents = ctx.directory().regions_with_agents(now);
     let saved = plan.monitors.iter().map(|save| &save.now);
@@ -190,7 +191,7 @@ fn plan_steps(ctx: &Viewer, on: &Configuration, plan: &Plan) -> Vec<v1::ConfigSt
         .iter_mut()
         .find(|it| it.object == Object::Route.as_str())
     {
-        for warning in super::warnings::new_gaps(on, &on.with(plan)) {
+        for warning in super::warnings::new_gaps(current, &current.with(plan)) {
             add_warning(&mut step.advice, &warning);
         }
     }
@@ -213,30 +214,30 @@ async fn planned(
     let caller = ctx.clone();
     let work = tokio::task::spawn_blocking(move || {
         let ctx = caller;
-        let on = ctx.configuration();
-        let mut reading = Reading {
+        let current = ctx.configuration();
+        let mut converter = Reading {
             ctx: &ctx,
-            on: &on,
+            on: &current,
             problems: Problems::none(),
             made: Vec::new(),
             moved: BTreeMap::new(),
         };
-        let wanted = reading.wanted(wire, pages, prune);
-        let (problems, made, moved) = (reading.problems, reading.made, reading.moved);
-        let plan = ctx.plan(&on, &wanted, problems, &|| {
+        let desired = converter.wanted(wire, pages, prune);
+        let (problems, generated_secrets, moved) = (converter.problems, converter.made, converter.moved);
+        let plan = ctx.plan(&current, &desired, problems, &|| {
             token::for_pings(ctx.secret_key()).1
         });
         // The drafts of a large configuration account for much of the peak memory.
-        drop(wanted);
-        let unheard = plan.as_ref().ok().and_then(|plan| {
-            let silenced = on.silenced_by(&on.with(plan));
+        drop(desired);
+        let unrouted = plan.as_ref().ok().and_then(|plan| {
+            let silenced = current.silenced_by(&current.with(plan));
             unheard_to_wire(&silenced)
         });
         Planned {
-            on,
+            on: current,
             plan,
-            made,
-            unheard,
+            made: generated_secrets,
+            unheard: unrouted,
             moved,
         }
     });
@@ -248,7 +249,7 @@ async fn planned(
     Ok(planned)
 }
 
-/// What is wanted, as it is read from the wire.
+/// Converts the desired configuration from protobuf to drafts, and collects its problems.
 struct Reading<'a> {
     ctx: &'a Editor,
     on: &'a Configuration,
@@ -268,31 +269,31 @@ impl Reading<'_> {
             name: region.id,
             display_name: region.display_name,
         });
-        let mut wanted = Wanted {
+        let mut desired = Wanted {
             regions: regions.collect(),
             prune: prune.map(|prune| prune.labels.into_iter().collect()),
             ..Wanted::default()
         };
         for (index, channel) in wire.channels.into_iter().enumerate() {
             let channel = self.channel(&format!("channels[{index}]"), channel);
-            wanted.channels.push(channel);
+            desired.channels.push(channel);
         }
         for (index, route) in wire.routes.into_iter().enumerate() {
-            let mut below = Problems::none();
-            wanted
+            let mut nested = Problems::none();
+            desired
                 .routes
-                .push(route::draft_from_wire(route, &mut below));
+                .push(route::draft_from_wire(route, &mut nested));
             self.problems
-                .extend_below(&format!("routes[{index}]"), below);
+                .extend_below(&format!("routes[{index}]"), nested);
         }
         for (index, monitor) in wire.monitors.into_iter().enumerate() {
             let spec = monitor.spec.unwrap_or_default();
             let name = Name::parse(&monitor.name).ok();
             let stored = name.as_ref().and_then(|name| self.on.monitors.get(name));
-            wanted.paused.extend(name.zip(spec.paused));
-            let mut below = Problems::none();
+            desired.paused.extend(name.zip(spec.paused));
+            let mut nested = Problems::none();
             let stored = stored.map(|stored| &stored.spec);
-            let mut draft = draft_over(&monitor.name, &spec, stored, &mut below);
+            let mut draft = draft_over(&monitor.name, &spec, stored, &mut nested);
             if let Some(stored) = stored {
                 draft.annotations = draft.annotations.or(&stored.annotations);
             }
@@ -303,79 +304,79 @@ impl Reading<'_> {
                 if self.ctx.has_role(RequiredRole::Admin) {
                     self.moved.insert(stored.name.clone(), moved);
                 } else {
-                    below.extend(moved.problems());
+                    nested.extend(moved.problems());
                 }
             }
             self.problems
-                .extend_below(&format!("monitors[{index}]"), below);
-            wanted.monitors.push(draft);
+                .extend_below(&format!("monitors[{index}]"), nested);
+            desired.monitors.push(draft);
         }
         for (index, heartbeat) in wire.heartbeats.into_iter().enumerate() {
             let spec = heartbeat.spec.unwrap_or_default();
-            let mut below = Problems::none();
-            let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut below);
+            let mut nested = Problems::none();
+            let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut nested);
             let name = Name::parse(&heartbeat.name).ok();
             let stored = name.as_ref().and_then(|name| self.on.heartbeats.get(name));
             if let Some(stored) = stored {
                 draft.annotations = draft.annotations.or(&stored.spec.annotations);
             }
             let id = stored.map(|stored| stored.id);
-            let token = ping_token::read(self.ctx, spec.token.as_deref(), id, &mut below);
-            wanted
+            let token = ping_token::read(self.ctx, spec.token.as_deref(), id, &mut nested);
+            desired
                 .ping_tokens
                 .extend(name.clone().zip(token.map(|it| it.stored)));
-            wanted.paused.extend(name.zip(spec.paused));
+            desired.paused.extend(name.zip(spec.paused));
             self.problems
-                .extend_below(&format!("heartbeats[{index}]"), below);
-            wanted.heartbeats.push(draft);
+                .extend_below(&format!("heartbeats[{index}]"), nested);
+            desired.heartbeats.push(draft);
         }
         for (index, page) in pages.into_iter().enumerate() {
-            let mut below = Problems::none();
+            let mut nested = Problems::none();
             let mut stored = self.on.status_pages.values();
             let stored = stored.find(|stored| stored.slug.as_str() == page.name());
-            let draft = page.into_draft(self.ctx, stored, &mut below);
+            let draft = page.into_draft(self.ctx, stored, &mut nested);
             self.problems
-                .extend_below(&format!("status_pages[{index}]"), below);
-            wanted.status_pages.push(draft);
+                .extend_below(&format!("status_pages[{index}]"), nested);
+            desired.status_pages.push(draft);
         }
         for (list, entries, drafts) in [
-            ("silences", wire.silences, &mut wanted.silences),
-            ("maintenance", wire.maintenance, &mut wanted.maintenance),
+            ("silences", wire.silences, &mut desired.silences),
+            ("maintenance", wire.maintenance, &mut desired.maintenance),
         ] {
             for (index, entry) in entries.into_iter().enumerate() {
-                let mut below = Problems::none();
+                let mut nested = Problems::none();
                 drafts.push(silence::definition_from_wire(
                     entry,
                     list == "maintenance",
-                    &mut below,
+                    &mut nested,
                 ));
                 self.problems
-                    .extend_below(&format!("{list}[{index}]"), below);
+                    .extend_below(&format!("{list}[{index}]"), nested);
             }
         }
-        wanted
+        desired
     }
 
-    fn channel(&mut self, at: &str, given: v1::Channel) -> WantedChannel {
-        let stored = self.on.channel_named(&given.name);
+    fn channel(&mut self, path: &str, input: v1::Channel) -> WantedChannel {
+        let stored = self.on.channel_named(&input.name);
         let stored = stored.map(|stored| &stored.kind);
-        let mut below = Problems::none();
+        let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
-        let sealed = checker.seal(given.kind.as_ref(), stored, &mut below);
-        super::trust::check_recipients(self.ctx, given.kind.as_ref(), &mut below);
-        let time_zone = Zone::parse(&given.time_zone, &mut below);
-        self.problems.extend_below(at, below);
-        let kind = sealed.map(|(kind, made)| {
-            self.made.extend(made.map(|secret| v1::MadeSecret {
-                channel: given.name.clone(),
+        let sealed = checker.seal(input.kind.as_ref(), stored, &mut nested);
+        super::trust::check_recipients(self.ctx, input.kind.as_ref(), &mut nested);
+        let time_zone = Zone::parse(&input.time_zone, &mut nested);
+        self.problems.extend_below(path, nested);
+        let kind = sealed.map(|(kind, generated_secrets)| {
+            self.made.extend(generated_secrets.map(|secret| v1::MadeSecret {
+                channel: input.name.clone(),
                 secret,
             }));
             kind
         });
         WantedChannel {
-            name: given.name,
+            name: input.name,
             kind,
-            fallback: given.fallback,
+            fallback: input.fallback,
             time_zone,
         }
     }

@@ -37,13 +37,13 @@ pub(crate) async fn list(
     request: v1::ListDeliveriesRequest,
 ) -> Result<v1::ListDeliveriesResponse> {
     let size = page::size(request.page_size)?;
-    let place = page::token(&request.page_token, read_place)?;
+    let position = page::token(&request.page_token, read_place)?;
     let channel = &channel::find(ctx, &request.r#ref)?;
-    let waiting = match place {
+    let waiting = match position {
         None => pending(ctx, channel).await?,
         Some(_) => Vec::new(),
     };
-    let before = place.unwrap_or(DeliveryPlace::END);
+    let before = position.unwrap_or(DeliveryPlace::END);
     let found = ctx.deliveries(channel, before, size + 1).await?;
     let (deliveries, next_page_token) =
         page::fill_with_token(size, &found, tried_to_wire, write_place);
@@ -60,8 +60,8 @@ pub(crate) async fn pending(ctx: &Viewer, channel: &Channel) -> Result<Vec<Waiti
     Ok(outbox.filter_map(|one| listed(ctx, one)).collect())
 }
 
-/// A reminder has no message yet to name its monitor, and stays in the outbox until it is due
-/// even after its incident has ended.
+/// Adds the monitor's name to a reminder, which has no rendered message yet. Hides the reminder of
+/// a resolved incident, which stays in the outbox until it is due.
 fn listed(ctx: &Viewer, mut waiting: Waiting) -> Option<Waiting> {
     let row = &waiting.row;
     if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (row.purpose, &row.subject)
@@ -128,13 +128,13 @@ async fn first_attempt(
     ctx: &Viewer,
     channel: &Channel,
     timeout: Duration,
-    is_it: impl Fn(&DeliveryRecord) -> bool,
+    is_match: impl Fn(&DeliveryRecord) -> bool,
 ) -> Result<First> {
     let attempt = async {
         let mut tick = tokio::time::interval(LOOK_EVERY);
         loop {
             tick.tick().await;
-            if let Some(attempt) = newest(ctx, channel, &is_it).await? {
+            if let Some(attempt) = newest(ctx, channel, &is_match).await? {
                 return Result::<_>::Ok(attempt);
             }
         }
@@ -142,7 +142,7 @@ async fn first_attempt(
     let attempt = match tokio::time::timeout(timeout, attempt).await {
         Ok(attempt) => Some(attempt?),
         // The attempt may have been recorded during a slow query.
-        Err(_) => newest(ctx, channel, &is_it).await?,
+        Err(_) => newest(ctx, channel, &is_match).await?,
     };
     Ok(match attempt {
         Some(attempt) => First {
@@ -160,12 +160,12 @@ async fn first_attempt(
 async fn newest(
     ctx: &Viewer,
     channel: &Channel,
-    is_it: impl Fn(&DeliveryRecord) -> bool,
+    is_match: impl Fn(&DeliveryRecord) -> bool,
 ) -> Result<Option<DeliveryRecord>> {
-    let tried = ctx
+    let attempts = ctx
         .deliveries(channel, DeliveryPlace::END, NEW_LOOK)
         .await?;
-    Ok(tried.into_iter().find(is_it))
+    Ok(attempts.into_iter().find(is_match))
 }
 
 /// A pager would open a new alert, and nothing would ever resolve it.
@@ -186,10 +186,10 @@ fn reject_stale_alert(ctx: &Viewer, kind: &ChannelKind, record: &DeliveryRecord)
 }
 
 /// Fails if the notification is still being retried.
-async fn reject_pending(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<()> {
+async fn reject_pending(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<()> {
     let waiting = ctx.pending_deliveries(channel).await?;
-    let is_it = |w: &&Waiting| w.row.key == wanted || w.row.id.to_string() == wanted;
-    let Some(found) = waiting.iter().find(is_it) else {
+    let is_match = |w: &&Waiting| w.row.key == reference || w.row.id.to_string() == reference;
+    let Some(found) = waiting.iter().find(is_match) else {
         return Ok(());
     };
     let next = match found.in_flight {
@@ -198,28 +198,28 @@ async fn reject_pending(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result
         false => format!("the next attempt is at {}", found.row.next_at.to_rfc3339()),
     };
     Err(error::rejected(
-        format!("delivery `{wanted}` is still pending: {next}"),
+        format!("delivery `{reference}` is still pending: {next}"),
         "it is retried automatically for 24 hours",
     ))
 }
 
-/// The newest settled delivery of this id or key.
-async fn settled(ctx: &Viewer, channel: &Channel, wanted: &str) -> Result<DeliveryRecord> {
-    let id = wanted.parse::<u64>().ok();
+/// The newest delivery with this ID or idempotency key that has a final outcome.
+async fn settled(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<DeliveryRecord> {
+    let id = reference.parse::<u64>().ok();
     let mut before = DeliveryPlace::END;
     for _ in 0..OLD_LOOK / OLD_STEP {
-        let tried = ctx.deliveries(channel, before, OLD_STEP).await?;
-        let Some(last) = tried.last() else {
+        let attempts = ctx.deliveries(channel, before, OLD_STEP).await?;
+        let Some(last) = attempts.last() else {
             break;
         };
         before = last.place();
-        let is_it = |one: &DeliveryRecord| Some(one.row) == id || one.key == wanted;
+        let is_it = |one: &DeliveryRecord| Some(one.row) == id || one.key == reference;
         let settled = |one: &DeliveryRecord| one.result != DeliveryResult::Failed;
-        if let Some(found) = tried.into_iter().find(|one| is_it(one) && settled(one)) {
+        if let Some(found) = attempts.into_iter().find(|one| is_it(one) && settled(one)) {
             return Ok(found);
         }
     }
-    Err(error::not_found(Object::Delivery, wanted))
+    Err(error::not_found(Object::Delivery, reference))
 }
 
 fn tried_to_wire(record: &DeliveryRecord) -> v1::Delivery {
@@ -268,39 +268,39 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
         detail: row.last_error.clone(),
         time: Some(timestamp(row.created_at)),
         took: None,
-        // Nobody knows when an ancestor will recover.
+        // The time at which an ancestor recovers is unknown.
         next_attempt_time: (!row.is_held_by_dependency()).then(|| timestamp(row.next_at)),
         can_resend: false,
         receiver: row.recipients.only.clone().unwrap_or_default(),
-        // What the last attempt met stands with that.
+        // Rejections are listed with the attempt that received them.
         refusals: Vec::new(),
     }
 }
 
 fn refusals_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
-    // A test is tried once; what was given up is not tried again.
+    // Tests and abandoned deliveries are not retried.
     let is_last = record.is_test() || record.result == DeliveryResult::Dead;
-    let to_wire = |refusal: &RefusalRecord| v1::DeliveryRefusal {
-        receiver: refusal.receiver.clone(),
-        detail: refusal.detail.clone(),
-        r#final: refusal.is_final || is_last,
+    let to_wire = |rejection: &RefusalRecord| v1::DeliveryRefusal {
+        receiver: rejection.receiver.clone(),
+        detail: rejection.detail.clone(),
+        r#final: rejection.is_final || is_last,
     };
     record.refusals.iter().map(to_wire).collect()
 }
 
 fn write_place(record: &DeliveryRecord) -> String {
-    let place = record.place();
-    format!("d:{}:{}:{}", place.at.as_millis(), place.row, place.attempt)
+    let position = record.place();
+    format!("d:{}:{}:{}", position.at.as_millis(), position.row, position.attempt)
 }
 
 fn read_place(token: &str) -> Option<DeliveryPlace> {
     let mut parts = token.strip_prefix("d:")?.split(':');
-    let place = DeliveryPlace {
+    let position = DeliveryPlace {
         at: Time::from_millis(parts.next()?.parse().ok()?),
         row: parts.next()?.parse().ok()?,
         attempt: parts.next()?.parse().ok()?,
     };
-    parts.next().is_none().then_some(place)
+    parts.next().is_none().then_some(position)
 }
 
 #[cfg(test)]
@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn a_refusal_is_put_off_only_where_another_attempt_follows() {
         let is_final = |event: &str, result| {
-            let refusal = RefusalRecord {
+            let rejection = RefusalRecord {
                 receiver: "full@example.com".to_owned(),
                 detail: "452 4.2.2 Mailbox full".to_owned(),
                 is_final: false,
@@ -331,7 +331,7 @@ mod tests {
                 subject: String::new(),
                 message: None,
                 receiver: None,
-                refusals: vec![refusal],
+                refusals: vec![rejection],
             };
             tried_to_wire(&record).refusals[0].r#final
         };

@@ -17,9 +17,9 @@ use vigilmon_proto::v1;
 use super::holds::Holds;
 use super::{Result, Viewer, route};
 
-/// Most names in a list of dependents or ancestors.
+/// The maximum number of names in a list of dependents or ancestors.
 const NAMES_MAX: usize = 100;
-/// Most incidents of ancestors in a response.
+/// The maximum number of ancestor incidents in a response.
 const OUTAGES_MAX: usize = 10;
 
 /// Everything that depends on a monitor or heartbeat, directly or indirectly.

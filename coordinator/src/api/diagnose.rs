@@ -14,7 +14,7 @@ mod incidents;
 mod mailings;
 mod projects;
 
-/// The most findings of one kind.
+/// The maximum number of findings per check.
 const FINDINGS_MAX: usize = 50;
 
 pub(crate) async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseResponse> {

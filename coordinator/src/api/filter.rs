@@ -1,4 +1,4 @@
-//! Which monitors or heartbeats a list has, where not all are wanted.
+//! The status and label filters of monitor and heartbeat lists.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,25 +8,24 @@ use vigilmon_common::name::has_labels;
 use super::{Result, error};
 use crate::engine::{Directory, Labeled};
 
-/// See the module.
 pub(super) struct Filter {
     statuses: Vec<i32>,
     labels: HashMap<String, String>,
 }
 
 impl Filter {
-    /// What a request asks for; `S` is the enum of its statuses.
+    /// Validates the filters of a request. `S` is the status enum.
     pub(super) fn asked<S: TryFrom<i32>>(
         statuses: Vec<i32>,
         labels: HashMap<String, String>,
     ) -> Result<Self> {
-        // 0 is no status of any of them.
+        // 0 means unspecified in every status enum.
         let is_one = |status: &i32| *status != 0 && S::try_from(*status).is_ok();
-        if let Some(place) = statuses.iter().position(|status| !is_one(status)) {
-            let message = format!("{} is not a valid status", statuses[place]);
+        if let Some(index) = statuses.iter().position(|status| !is_one(status)) {
+            let message = format!("{} is not a valid status", statuses[index]);
             let remedy = "omit the filter to include every status";
             return Err(error::invalid_field(
-                &format!("statuses[{place}]"),
+                &format!("statuses[{index}]"),
                 &message,
                 remedy,
             ));
@@ -53,7 +52,7 @@ impl Filter {
         Some(matching.count())
     }
 
-    /// Whether one with these labels is wanted. Its status is asked for only where it matters.
+    /// Whether a monitor or heartbeat matches. `status` is called only if needed.
     pub(super) fn takes(
         &self,
         labels: &BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! Agents, regions, agent tokens and coordinators.
+//! The API methods for agents, regions, agent tokens and coordinators.
 
 use vigilmon_common::cluster::Listed;
 use vigilmon_common::fleet::coverage;
@@ -19,7 +19,7 @@ mod enrollment;
 use enrollment::TokenRequest;
 pub(crate) use enrollment::default_join_addresses;
 
-/// Most rejected monitors that are answered of an agent.
+/// The maximum number of rejected monitors per agent in a response.
 const REJECTED_MAX: usize = 100;
 
 pub(crate) async fn list_agents(
@@ -28,8 +28,8 @@ pub(crate) async fn list_agents(
 ) -> Result<v1::ListAgentsResponse> {
     let region = request.region;
     let directory = ctx.directory();
-    let wanted = |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
-    let mut agents: Vec<&AgentView> = directory.agents().values().filter(wanted).collect();
+    let in_region = |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
+    let mut agents: Vec<&AgentView> = directory.agents().values().filter(in_region).collect();
     agents.sort_by_key(|agent| (&agent.record.region, &agent.record.name, agent.record.id));
     let agents = agents
         .into_iter()

@@ -1,4 +1,4 @@
-//! Heartbeats. Their ping URLs and pings are in `ping`.
+//! The API methods for heartbeats. Those for ping URLs and pings are in `ping`.
 
 use std::sync::Arc;
 
@@ -27,10 +27,10 @@ pub(crate) async fn list(
         let directory = ctx.directory();
         let statuses = ctx.heartbeat_statuses().read();
         let status = |of: MonitorId| Some(v1::HeartbeatStatus::from(statuses.get(&of)?.status));
-        let takes = |one: &&Arc<Heartbeat>| {
+        let is_match = |one: &&Arc<Heartbeat>| {
             filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
         };
-        let later = directory.heartbeats_after(page.after()).filter(takes);
+        let later = directory.heartbeats_after(page.after()).filter(is_match);
         let found: Vec<_> = later.take(page.limit()).cloned().collect();
         let all = statuses.iter();
         let all = all.map(|(id, it)| (*id, v1::HeartbeatStatus::from(it.status).into()));
@@ -87,20 +87,20 @@ pub(crate) async fn update(
     ctx: &Editor,
     request: v1::UpdateHeartbeatRequest,
 ) -> Result<v1::Heartbeat> {
-    let given = error::required(request.heartbeat, "heartbeat")?;
+    let input = error::required(request.heartbeat, "heartbeat")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let (id, version) = (stored.id.to_string(), etag(&given.etag));
+    let (id, version) = (stored.id.to_string(), etag(&input.etag));
     let (editor, former) = (ctx.clone(), Arc::clone(&stored));
-    let spec = given
+    let spec = input
         .spec
         .as_ref()
         .filter(|_| updates_spec_field(&mask, "paused"));
     let paused = spec.and_then(|spec| spec.paused);
     let mut problems = Problems::none();
-    let token = edited_token(ctx, &stored, &given, &mask, &mut problems).map(|it| it.stored);
+    let token = edited_token(ctx, &stored, &input, &mask, &mut problems).map(|it| it.stored);
     let edit =
-        move |spec: &HeartbeatSpec| edited_draft(&editor, &former, spec, &given, &mask, problems);
+        move |spec: &HeartbeatSpec| edited_draft(&editor, &former, spec, &input, &mask, problems);
     let heartbeat = ctx
         .change_heartbeat(&id, version, edit, paused, token)
         .await?;
@@ -116,15 +116,15 @@ pub(crate) async fn validate_update(
     ctx: &Editor,
     request: v1::UpdateHeartbeatRequest,
 ) -> Result<()> {
-    let given = error::required(request.heartbeat, "heartbeat")?;
+    let input = error::required(request.heartbeat, "heartbeat")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let taken = names::in_use(ctx, Object::Heartbeat, &given.name, &request.r#ref);
+    let taken = names::in_use(ctx, Object::Heartbeat, &input.name, &request.r#ref);
     let mut problems = Problems::none();
-    edited_token(ctx, &stored, &given, &mask, &mut problems);
+    edited_token(ctx, &stored, &input, &mask, &mut problems);
     error::combine_problems(
         taken,
-        edited_draft(ctx, &stored, &stored.spec, &given, &mask, problems),
+        edited_draft(ctx, &stored, &stored.spec, &input, &mask, problems),
     )
 }
 
@@ -182,10 +182,10 @@ fn new_draft(
     ctx: &Editor,
     request: v1::CreateHeartbeatRequest,
 ) -> Result<(HeartbeatDraft, Option<ChosenToken>)> {
-    let given = error::required(request.heartbeat, "heartbeat")?;
+    let input = error::required(request.heartbeat, "heartbeat")?;
     let mut problems = Problems::none();
-    let spec = given.spec.unwrap_or_default();
-    let draft = draft_noting(&given.name, &spec, &mut problems);
+    let spec = input.spec.unwrap_or_default();
+    let draft = draft_noting(&input.name, &spec, &mut problems);
     let token = ping_token::read_unused(ctx, spec.token.as_deref(), None, &mut problems);
     error::combine_problems(problems, ctx.directory().check_heartbeat(&draft, None))?;
     Ok((draft, token))
@@ -195,11 +195,11 @@ fn new_draft(
 fn edited_token(
     ctx: &Editor,
     stored: &Heartbeat,
-    given: &v1::Heartbeat,
+    input: &v1::Heartbeat,
     mask: &[String],
     problems: &mut Problems,
 ) -> Option<ChosenToken> {
-    let spec = given
+    let spec = input
         .spec
         .as_ref()
         .filter(|_| updates_spec_field(mask, "token"))?;
@@ -211,11 +211,11 @@ fn edited_draft(
     ctx: &Viewer,
     stored: &Heartbeat,
     spec: &HeartbeatSpec,
-    given: &v1::Heartbeat,
+    input: &v1::Heartbeat,
     mask: &[String],
     mut problems: Problems,
 ) -> Result<HeartbeatDraft, Problems> {
-    let draft = edited_noting(spec, given, mask, &mut problems);
+    let draft = edited_noting(spec, input, mask, &mut problems);
     let valid = ctx.directory().check_heartbeat(&draft, Some(stored));
     error::merge_problems(problems, valid).or(draft)
 }

@@ -1,4 +1,5 @@
-//! What holds the notifications of a monitor or heartbeat, or would hold them if it failed now.
+//! Determines why the notifications of a monitor or heartbeat are held, or would be if it failed
+//! now.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,14 +63,14 @@ impl Holds {
     }
 
     /// Why one channel of an explanation is held.
-    pub(super) fn reason(&self, of: &Explanation, heard: &Heard) -> Option<String> {
+    pub(super) fn reason(&self, explanation: &Explanation, notified: &Heard) -> Option<String> {
         if self.is_paused {
             return Some(format!("not sent while {} is paused", self.name));
         }
-        let case = Case::outage(&self.name, &self.labels, of.severity);
+        let case = Case::outage(&self.name, &self.labels, explanation.severity);
         let to = (
-            heard.channel,
-            heard.after.map_or(Kind::Opening, |_| Kind::FollowUp),
+            notified.channel,
+            notified.after.map_or(Kind::Opening, |_| Kind::FollowUp),
         );
         let reason = hold::reason(
             &case,
@@ -79,7 +80,7 @@ impl Holds {
             &self.routing,
             self.now,
         )?;
-        (of.warning.is_none() || matches!(reason, hold::Reason::Silence(_)))
+        (explanation.warning.is_none() || matches!(reason, hold::Reason::Silence(_)))
             .then(|| reason.to_string())
     }
 }

@@ -1,4 +1,4 @@
-//! Incidents.
+//! The API methods that list, explain, acknowledge, resolve and comment on incidents.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use vigilmon_proto::v1;
 use super::{Editor, Object, Result, Viewer, dependency, error, page};
 use crate::engine::IncidentPlace;
 
-/// Longest note and comment, in characters.
+/// The maximum length of a note or comment, in characters.
 pub(crate) const NOTE_MAX: usize = 2000;
-/// Fewest characters that stand for an incident's id.
+/// The minimum length of an abbreviated incident ID.
 const PREFIX_MIN: usize = 4;
 
 pub(crate) async fn list(
@@ -25,20 +25,20 @@ pub(crate) async fn list(
 ) -> Result<v1::ListIncidentsResponse> {
     let size = page::size(request.page_size)?;
     let mut skip = page::skip(request.skip)?;
-    let mut place = page::token(&request.page_token, IncidentPlace::read)?;
+    let mut position = page::token(&request.page_token, IncidentPlace::read)?;
     let filter = filter(ctx, &request).await?;
     // Skip in steps, so that a large `skip` does not load the whole history at once.
     while skip > 0 {
         let step = skip.min(page::SIZE_MAX);
-        let skipped = ctx.find_incidents(&filter, place, step).await?;
-        place = skipped.last().map(|last| IncidentPlace::of(last)).or(place);
+        let skipped = ctx.find_incidents(&filter, position, step).await?;
+        position = skipped.last().map(|last| IncidentPlace::of(last)).or(position);
         skip = if skipped.len() == step {
             skip - step
         } else {
             0
         };
     }
-    let found = ctx.find_incidents(&filter, place, size + 1).await?;
+    let found = ctx.find_incidents(&filter, position, size + 1).await?;
     let (incidents, next_page_token) = page::fill_with_token(
         size,
         &found,
@@ -191,17 +191,17 @@ async fn find_id(ctx: &Viewer, text: &str) -> Result<IncidentId> {
     if let Ok(id) = text.parse() {
         return Ok(id);
     }
-    let begin = text.to_ascii_lowercase();
-    if begin.len() < PREFIX_MIN {
+    let prefix = text.to_ascii_lowercase();
+    if prefix.len() < PREFIX_MIN {
         let hint = format!("specify at least {PREFIX_MIN} characters of the incident ID");
         return Err(error::not_found(Object::Incident, text).with_hint(&hint));
     }
-    let found = ctx.incidents_beginning(&begin).await;
+    let found = ctx.incidents_beginning(&prefix).await;
     match found?[..] {
         [] => Err(error::not_found(Object::Incident, text)),
         [only] => Ok(only),
         _ => Err(error::rejected(
-            format!("more than one incident ID starts with `{begin}`"),
+            format!("more than one incident ID starts with `{prefix}`"),
             "specify more characters of the ID",
         )),
     }

@@ -1,4 +1,4 @@
-//! Monitors and on-demand checks.
+//! The API methods for monitors and on-demand checks.
 
 use std::sync::Arc;
 
@@ -42,9 +42,9 @@ pub(crate) async fn list(
         let directory = ctx.directory();
         let statuses = ctx.statuses().read();
         let status = |of: MonitorId| Some(v1::MonitorStatus::from(statuses.get(&of)?.status));
-        let takes =
+        let is_match =
             |one: &&Arc<Monitor>| filter.takes(&one.spec.labels, || status(one.id).map(i32::from));
-        let later = directory.monitors_after(page.after()).filter(takes);
+        let later = directory.monitors_after(page.after()).filter(is_match);
         let found: Vec<_> = later.skip(skip).take(page.limit()).cloned().collect();
         let all = statuses.iter();
         let all = all.map(|(id, it)| (*id, v1::MonitorStatus::from(it.status).into()));
@@ -80,9 +80,9 @@ pub(crate) async fn create_from(
     request: v1::CreateMonitorRequest,
     source: Option<&Monitor>,
 ) -> Result<v1::Monitor> {
-    let given = error::required(request.monitor, "monitor")?;
-    let spec = given.spec.unwrap_or_default();
-    let draft = draft(ctx, &given.name, &spec, source)?;
+    let input = error::required(request.monitor, "monitor")?;
+    let spec = input.spec.unwrap_or_default();
+    let draft = draft(ctx, &input.name, &spec, source)?;
     let monitor = ctx
         .add_monitor(draft, request.paused || spec.paused())
         .await?;
@@ -90,9 +90,9 @@ pub(crate) async fn create_from(
 }
 
 pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateMonitorRequest) -> Result<()> {
-    let given = error::required(request.monitor, "monitor")?;
-    let valid = validate_from(ctx, &given.name, &given.spec.unwrap_or_default(), None);
-    error::combine_problems(names::in_use(ctx, Object::Monitor, &given.name, ""), valid)
+    let input = error::required(request.monitor, "monitor")?;
+    let valid = validate_from(ctx, &input.name, &input.spec.unwrap_or_default(), None);
+    error::combine_problems(names::in_use(ctx, Object::Monitor, &input.name, ""), valid)
 }
 
 /// Validates a complete monitor in which each `…` stands for the corresponding secret of `source`.
@@ -108,12 +108,12 @@ pub(crate) fn validate_from(
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<v1::Monitor> {
-    let given = error::required(request.monitor, "monitor")?;
+    let input = error::required(request.monitor, "monitor")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let (id, version) = (stored.id.to_string(), etag(&given.etag));
+    let (id, version) = (stored.id.to_string(), etag(&input.etag));
     let has_edit = request.paused.is_none() || !mask.is_empty();
-    let spec = given
+    let spec = input
         .spec
         .as_ref()
         .filter(|_| updates_spec_field(&mask, "paused"));
@@ -122,7 +122,7 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
     let editor = ctx.clone();
     // Checked inside the edit, so that a concurrent update cannot add a secret unnoticed.
     let edit = move |stored: &MonitorSpec| {
-        let (draft, moved) = edited_draft(&editor, stored, &given, &mask)?;
+        let (draft, moved) = edited_draft(&editor, stored, &input, &mask)?;
         if let Some(moved) = moved {
             // Fails only if the client has disconnected.
             let _ = report_moved.send(moved);
@@ -146,16 +146,16 @@ pub(crate) async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> R
 }
 
 pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<()> {
-    let given = error::required(request.monitor, "monitor")?;
+    let input = error::required(request.monitor, "monitor")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
     if request.paused.is_some() && mask.is_empty() {
         return Ok(());
     }
-    let edited = edited_draft(ctx, &stored.spec, &given, &mask);
+    let edited = edited_draft(ctx, &stored.spec, &input, &mask);
     let valid = edited.and_then(|(draft, _)| validate_edit(ctx, &draft, &stored.spec));
     error::combine_problems(
-        names::in_use(ctx, Object::Monitor, &given.name, &request.r#ref),
+        names::in_use(ctx, Object::Monitor, &input.name, &request.r#ref),
         valid,
     )
 }
@@ -270,12 +270,12 @@ fn draft(
 fn edited_draft(
     ctx: &Editor,
     stored: &MonitorSpec,
-    given: &v1::Monitor,
+    input: &v1::Monitor,
     mask: &[String],
 ) -> Result<(MonitorDraft, Option<MovedSecrets>), Problems> {
     let mut problems = Problems::none();
-    let draft = edited_noting(stored, given, mask, &mut problems);
-    let moved = moved_secrets(stored, &edited_masked(stored, given, mask), &draft);
+    let draft = edited_noting(stored, input, mask, &mut problems);
+    let moved = moved_secrets(stored, &edited_masked(stored, input, mask), &draft);
     if let Some(moved) = moved
         .as_ref()
         .filter(|_| !ctx.has_role(RequiredRole::Admin))

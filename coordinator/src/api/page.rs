@@ -11,12 +11,12 @@ use super::{Result, error};
 const SIZE_DEFAULT: usize = 100;
 /// The maximum page size.
 pub(crate) const SIZE_MAX: usize = 1000;
-/// Longest token that is read, in bytes: a name of the longest letters, and what stands before it.
+/// The maximum token length in bytes: the prefix, plus the longest name in four-byte characters.
 const TOKEN_MAX: usize = 2 + 4 * NAME_MAX;
 
-/// How many items a page may have.
-pub(super) fn size(asked: i32) -> Result<usize> {
-    match usize::try_from(asked) {
+/// Validates a requested page size, and applies the default and the maximum.
+pub(super) fn size(requested: i32) -> Result<usize> {
+    match usize::try_from(requested) {
         Ok(0) => Ok(SIZE_DEFAULT),
         Ok(size) => Ok(size.min(SIZE_MAX)),
         Err(_) => Err(error::invalid_field(
@@ -46,8 +46,8 @@ pub(super) fn token<T>(text: &str, read: impl FnOnce(&str) -> Option<T>) -> Resu
         .ok_or_else(|| error::invalid_field("page_token", "is not a valid page token", remedy))
 }
 
-/// A page of messages and the place in front of which the next one begins: at `size` items, or
-/// when they grow too large for one answer.
+/// Takes up to `size` items, or fewer if they exceed the response size limit. Also returns whether
+/// more items follow.
 pub(super) fn fill<M: Message>(size: usize, items: impl IntoIterator<Item = M>) -> (Vec<M>, bool) {
     let mut page = Vec::new();
     let mut bytes = 0;
@@ -73,14 +73,13 @@ pub(super) fn fill_with_token<T, M: Message>(
     (page, last.map(token).unwrap_or_default())
 }
 
-/// Which page of a list by name is wanted. The token of a page is the last name of the one before.
+/// A page of a list that is sorted by name. The token holds the last name of the previous page.
 pub(super) struct ByName {
     size: usize,
     after: Option<String>,
 }
 
 impl ByName {
-    /// The page that a request asks for.
     pub(super) fn asked(page_size: i32, page_token: &str) -> Result<Self> {
         Ok(Self {
             size: size(page_size)?,

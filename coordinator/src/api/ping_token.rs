@@ -23,11 +23,11 @@ pub(super) struct ChosenToken {
 /// a token between heartbeats.
 pub(super) fn read(
     ctx: &Editor,
-    given: Option<&str>,
+    input: Option<&str>,
     id: Option<MonitorId>,
     problems: &mut Problems,
 ) -> Option<ChosenToken> {
-    let text = given?.trim();
+    let text = input?.trim();
     let holder = match (text == MASK, id) {
         (true, Some(_)) => return None,
         (true, None) => Err(ping_token_problem(
@@ -51,11 +51,11 @@ pub(super) fn read(
 /// Like [`read`], but also rejects the token of another heartbeat in this project.
 pub(super) fn read_unused(
     ctx: &Editor,
-    given: Option<&str>,
+    input: Option<&str>,
     id: Option<MonitorId>,
     problems: &mut Problems,
 ) -> Option<ChosenToken> {
-    let chosen = read(ctx, given, id, problems)?;
+    let chosen = read(ctx, input, id, problems)?;
     if chosen.holder.is_some() && chosen.holder != id {
         problems.extend(ping_token_taken().into());
         return None;

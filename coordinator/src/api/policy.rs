@@ -1,4 +1,4 @@
-//! Policy simulation.
+//! The API method that replays a monitor's stored results under a proposed policy.
 
 use std::sync::Arc;
 

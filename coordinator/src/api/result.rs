@@ -1,4 +1,4 @@
-//! Stored results, newest first, and response times.
+//! The API methods for stored results (newest first) and response times.
 
 use std::time::Duration;
 
@@ -11,11 +11,12 @@ use vigilmon_proto::v1;
 
 use super::{Result, Viewer, error, page, uptime};
 
-/// How far back results are shown where the caller does not say.
+/// The default period for results.
 const SINCE_DEFAULT: Duration = Duration::from_secs(3600);
-/// How far back response times are shown where the caller does not say.
+/// The default period for response times.
 const TIMES_SINCE_DEFAULT: Duration = Duration::from_hours(24);
-/// Most results that may share a start with the end of a page: agents of one monitor.
+/// The maximum `skip` in a page token. Only results from different agents of the monitor share a
+/// start time.
 const SAME_START_MAX: usize = 10_000;
 
 pub(crate) async fn list(
@@ -24,20 +25,20 @@ pub(crate) async fn list(
 ) -> Result<v1::ListResultsResponse> {
     let monitor = ctx.monitor(&request.monitor)?;
     let size = page::size(request.page_size)?;
-    let place = page::token(&request.page_token, Place::read)?;
+    let cursor = page::token(&request.page_token, Place::read)?;
     let now = ctx.now();
     let until = request.until.as_ref().map_or(now, time);
     let from = request.since.as_ref().map_or(now - SINCE_DEFAULT, time);
-    let to = place.as_ref().map_or(until, Place::behind);
-    let limit = size + 1 + place.as_ref().map_or(0, |place| place.skip);
+    let to = cursor.as_ref().map_or(until, Place::behind);
+    let limit = size + 1 + cursor.as_ref().map_or(0, |cursor| cursor.skip);
     let found = ctx
         .results(&monitor, region(&request.region)?, (from, to), limit)
         .await?;
-    let skip = place.as_ref().map_or(0, |place| {
+    let skip = cursor.as_ref().map_or(0, |cursor| {
         let same = found
             .iter()
-            .take_while(|one| one.result.started >= place.started);
-        same.count().min(place.skip)
+            .take_while(|one| one.result.started >= cursor.started);
+        same.count().min(cursor.skip)
     });
     let rest = &found[skip..];
     let wire = rest
@@ -45,10 +46,10 @@ pub(crate) async fn list(
         .map(|one| stored_to_wire(&one.result, one.region.as_str()));
     let (results, more) = page::fill(size, wire);
     let shown = rest[..results.len()].iter().map(|one| one.result.started);
-    let next = more.then(|| Place::at_end(place, shown.collect()));
+    let next = more.then(|| Place::at_end(cursor, shown.collect()));
     Ok(v1::ListResultsResponse {
         results,
-        next_page_token: next.map(|place| place.write()).unwrap_or_default(),
+        next_page_token: next.map(|cursor| cursor.write()).unwrap_or_default(),
     })
 }
 
@@ -57,23 +58,23 @@ pub(crate) async fn response_times(
     request: v1::GetResponseTimesRequest,
 ) -> Result<v1::GetResponseTimesResponse> {
     let monitor = ctx.monitor(&request.monitor)?;
-    let wanted = region(&request.region)?;
+    let selected_region = region(&request.region)?;
     let (since, until) = (request.since.as_ref(), request.until.as_ref());
-    let asked = uptime::span(ctx, since, until, TIMES_SINCE_DEFAULT)?;
-    let span = SteppedSpan::new(asked.from, asked.to, ctx.now());
+    let period = uptime::span(ctx, since, until, TIMES_SINCE_DEFAULT)?;
+    let span = SteppedSpan::new(period.from, period.to, ctx.now());
     let points = ctx.response_times(&monitor, span).await?;
     let mut regions: Vec<v1::RegionResponseTimes> = Vec::new();
     let points = points
         .into_iter()
-        .filter(|((region, _), _)| wanted.as_ref().is_none_or(|wanted| wanted == region));
+        .filter(|((region, _), _)| selected_region.as_ref().is_none_or(|selected_region| selected_region == region));
     let points: Vec<_> = points.collect();
     for same in points.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
-        let mut whole = Summary::default();
-        same.iter().for_each(|(_, summary)| whole.merge(summary));
+        let mut total = Summary::default();
+        same.iter().for_each(|(_, summary)| total.merge(summary));
         let points = same.iter().filter(|(_, summary)| summary.took.count() > 0);
         regions.push(v1::RegionResponseTimes {
             region: same[0].0.0.to_string(),
-            whole: Some(summary_to_wire(span.from, &whole)),
+            whole: Some(summary_to_wire(span.from, &total)),
             points: points
                 .map(|((_, at), summary)| summary_to_wire(*at, summary))
                 .collect(),
@@ -95,7 +96,8 @@ fn summary_to_wire(at: Time, summary: &Summary) -> v1::ResponseTimes {
     }
 }
 
-/// Where a page ended: at the start of its last result, of which `skip` were shown already.
+/// The end of a page: the start time of its last result, and the number of results with that start
+/// time that were already returned.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Place {
     started: Time,
@@ -116,7 +118,7 @@ impl Place {
         format!("r:{}:{}", self.started.as_millis(), self.skip)
     }
 
-    /// The first moment that is not wanted any more.
+    /// The exclusive upper bound on start times for the next page.
     fn behind(&self) -> Time {
         self.started + Duration::from_millis(1)
     }
@@ -136,10 +138,10 @@ fn region(text: &str) -> Result<Option<Region>> {
     if text.is_empty() {
         return Ok(None);
     }
-    let refused = |error: vigilmon_common::name::InvalidName| {
+    let invalid = |error: vigilmon_common::name::InvalidName| {
         error::invalid_field("region", "is not a valid region name", &error.to_string())
     };
-    Region::parse(text).map(Some).map_err(refused)
+    Region::parse(text).map(Some).map_err(invalid)
 }
 
 #[cfg(test)]

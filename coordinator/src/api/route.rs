@@ -1,4 +1,4 @@
-//! Routes.
+//! The API methods that manage routes and explain the routing of a monitor or heartbeat.
 
 use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
@@ -49,25 +49,25 @@ pub(crate) async fn validate_create(ctx: &Editor, request: v1::CreateRouteReques
 }
 
 pub(crate) async fn update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<v1::Route> {
-    let given = error::required(request.route, "route")?;
+    let input = error::required(request.route, "route")?;
     let stored = find(ctx, &request.r#ref)?;
     error::check_etag(
-        &given.etag,
+        &input.etag,
         stored.version,
         Object::Route,
         stored.name.as_str(),
     )?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let draft = edited_draft(ctx, &stored, &given, &mask)?;
-    save(ctx, draft, Some((stored.id, etag(&given.etag)))).await
+    let draft = edited_draft(ctx, &stored, &input, &mask)?;
+    save(ctx, draft, Some((stored.id, etag(&input.etag)))).await
 }
 
 pub(crate) async fn validate_update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<()> {
-    let given = error::required(request.route, "route")?;
+    let input = error::required(request.route, "route")?;
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
-    let taken = names::in_use(ctx, Object::Route, &given.name, &request.r#ref);
-    error::combine_problems(taken, edited_draft(ctx, &stored, &given, &mask))
+    let taken = names::in_use(ctx, Object::Route, &input.name, &request.r#ref);
+    error::combine_problems(taken, edited_draft(ctx, &stored, &input, &mask))
 }
 
 pub(crate) async fn delete(
@@ -93,10 +93,10 @@ pub(crate) async fn explain(
     let holds = Holds::of(ctx, &request.monitor);
     let with_holds = |one: &Explanation| {
         let mut wire = explanation_to_wire(one, &routing);
-        for (wire, heard) in wire.heard.iter_mut().zip(&one.heard) {
+        for (wire, notified) in wire.heard.iter_mut().zip(&one.heard) {
             wire.held = holds
                 .as_ref()
-                .and_then(|it| it.reason(one, heard))
+                .and_then(|it| it.reason(one, notified))
                 .unwrap_or_default();
         }
         wire
@@ -156,18 +156,18 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
 }
 
 fn new_draft(ctx: &Viewer, request: v1::CreateRouteRequest) -> Result<RouteDraft> {
-    let given = error::required(request.route, "route")?;
-    draft(ctx, given, &[])
+    let input = error::required(request.route, "route")?;
+    draft(ctx, input, &[])
 }
 
 fn edited_draft(
     ctx: &Viewer,
     stored: &Route,
-    given: &v1::Route,
+    input: &v1::Route,
     mask: &[String],
 ) -> Result<RouteDraft> {
-    let wanted = updated(&to_wire(ctx, stored), given, mask)?;
-    draft(ctx, wanted, &stored.monitors)
+    let merged = updated(&to_wire(ctx, stored), input, mask)?;
+    draft(ctx, merged, &stored.monitors)
 }
 
 /// Converts and validates a route. It may keep the `stored` monitor names even if they were deleted.

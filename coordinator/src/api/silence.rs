@@ -1,4 +1,4 @@
-//! Silences, quiet hours and maintenance.
+//! The API methods for silences, quiet hours and maintenance windows.
 
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::notify::matching::concerns;

@@ -1,4 +1,4 @@
-//! Status pages.
+//! The API methods for status pages and their posts.
 
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{self, Known, PostStatus, StatusPage, StatusPageDraft};
@@ -10,7 +10,8 @@ use vigilmon_proto::v1;
 use super::status_page_draft::SubmittedPage;
 use super::{ApiError, Editor, Object, Result, Viewer, error, etag, mailing, names, page, trust};
 
-/// How often an update without an etag is attempted while others edit the same page.
+/// The maximum number of attempts of an update without an etag that conflicts with concurrent
+/// edits.
 const EDIT_TRIES: u32 = 10;
 
 pub(crate) async fn list(
@@ -63,18 +64,18 @@ pub(crate) async fn update(
     ctx: &Editor,
     request: v1::UpdateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
-    let wanted = request.status_page.as_ref().and_then(|it| etag(&it.etag));
-    let mut tries = EDIT_TRIES;
+    let expected_version = request.status_page.as_ref().and_then(|it| etag(&it.etag));
+    let mut attempts_left = EDIT_TRIES;
     loop {
         let stored = ctx.status_page(&request.r#ref)?;
         // The fields outside the mask must still have the values that were read.
-        let version = wanted.unwrap_or(stored.page.version);
-        let over = Some((stored.page.id, Some(version)));
+        let version = expected_version.unwrap_or(stored.page.version);
+        let replaces = Some((stored.page.id, Some(version)));
         let draft = edited_draft(ctx, &stored.page, &request).await?;
-        let saved = ctx.save_status_page(draft, over);
-        tries -= 1;
+        let saved = ctx.save_status_page(draft, replaces);
+        attempts_left -= 1;
         match saved.await {
-            Err(ApiError::Conflict { .. }) if wanted.is_none() && tries > 0 => {}
+            Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}
             saved => return Ok(to_wire(ctx, &saved?)),
         }
     }
@@ -151,9 +152,9 @@ async fn edited_draft(
     stored: &StatusPage,
     request: &v1::UpdateStatusPageRequest,
 ) -> Result<StatusPageDraft> {
-    let given = error::required(request.status_page.as_ref(), "status_page")?;
+    let input = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
-    let wire = updated(&to_wire(ctx, stored), given, &mask)?;
+    let wire = updated(&to_wire(ctx, stored), input, &mask)?;
     draft(ctx, wire, Some(stored)).await
 }
 

@@ -1,4 +1,4 @@
-//! Tokens of the public API.
+//! The API methods that create, list and revoke API tokens.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{Admin, Result};
 use crate::engine::NewApiToken;
 use crate::store::{ApiTokenRecord, Role};
 
-/// Longest label of a token, in characters.
+/// The maximum length of a label, in characters.
 const LABEL_MAX: usize = 100;
 /// The longest lifetime of a token that expires.
 const TTL_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
@@ -93,7 +93,7 @@ fn to_wire(token: &ApiTokenRecord) -> v1::Token {
         Role::Admin => v1::Role::Admin,
         Role::Editor => v1::Role::Editor,
         Role::Viewer => v1::Role::Viewer,
-        // None is made in this version.
+        // This version does not create ingest tokens.
         Role::Ingest => v1::Role::Unspecified,
     };
     v1::Token {

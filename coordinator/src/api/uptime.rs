@@ -31,11 +31,11 @@ pub(crate) async fn get(
         request.until.as_ref(),
         SPAN_DEFAULT,
     )?;
-    let wanted = match request.refs.is_empty() {
+    let selected = match request.refs.is_empty() {
         true => ctx.watched_after(page.after(), page.limit()),
         false => named(ctx, &request.refs)?,
     };
-    let found = page.of(&wanted, |one| one.name.as_str());
+    let found = page.of(&selected, |one| one.name.as_str());
     let is_continued = !request.page_token.is_empty();
     let uptimes = ctx.uptime_page(&found, span, is_continued).await?;
     let wire = found.iter().zip(&uptimes);
@@ -130,7 +130,7 @@ pub(super) fn span(
     Ok(problems.or(Span { from, to })?)
 }
 
-/// The monitors and heartbeats that are named, each once.
+/// Resolves references to monitors and heartbeats, without duplicates.
 fn named(ctx: &Viewer, references: &[String]) -> Result<Vec<Watched>> {
     let mut found: Vec<Watched> = Vec::new();
     let mut absent = Vec::new();

@@ -1,5 +1,5 @@
-//! Tells an outside watcher that this coordinator could raise an alarm now. Where it could not, it says
-//! nothing, and the watcher misses it.
+//! A dead man's switch: requests an external URL periodically while this coordinator can send
+//! alerts. Otherwise it skips the request, so that the external service raises an alert.
 
 use std::time::Duration;
 
@@ -12,10 +12,11 @@ use crate::options::Alive;
 use crate::outbound;
 use crate::smtp::Authorities;
 
-/// How long the self-check may take, and the watcher's answer.
+/// The timeout of the self-check, and of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs until `stop`. The URL is the operator's own setting, so no address policy holds for it.
+/// Runs until `stop` is cancelled. The operator configures the URL, so the address policy does not
+/// apply.
 pub(super) async fn run(
     alive: Alive,
     proxy: ProxySettings,
@@ -43,8 +44,8 @@ pub(super) async fn run(
                 );
                 continue;
             }
-            let answer = client.get(alive.url.expose()).send().await;
-            if let Err(error) = answer.and_then(reqwest::Response::error_for_status) {
+            let response = client.get(alive.url.expose()).send().await;
+            if let Err(error) = response.and_then(reqwest::Response::error_for_status) {
                 let error = outbound::describe(&error, TIMEOUT);
                 tracing::warn!(error, "alive URL request failed");
             }

@@ -42,7 +42,7 @@ pub(super) struct FormerTerm {
     pub(super) members: Vec<Identity>,
 }
 
-/// See the module.
+/// Tracks database outages and lost commits across leadership terms.
 pub(super) struct OutageTracker {
     process: Arc<Process>,
     /// Monotonic time since which no working leader is known, because of a database failure.

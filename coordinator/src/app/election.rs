@@ -1,12 +1,11 @@
-//! A coordinator on PostgreSQL: it stands by, leads when the lease is free, and stands by again.
+//! Leader election for coordinators on PostgreSQL.
 //!
-//! ```text
-//! stand by ── lease free ─► take it, seize the claims ─► start as after a crash ─► work
-//!     ▲                                                                             │
-//!     └──────── end the engine ◄── another one leads · no database for 6 s ◄────────┘
-//! ```
+//! A coordinator starts as a standby. When the lease is free, it acquires the lease, takes over the
+//! claims and starts the engine as after a crash. It stops the engine and returns to standby if
+//! another coordinator becomes the leader or the database is unavailable for 6 s.
 //!
-//! The process does not end for want of its database: exits in an outage end in a restart back-off.
+//! The process does not exit during a database outage, because repeated exits would trigger a
+//! restart backoff.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -36,12 +35,12 @@ use crate::store::postgres::{
 
 /// How often a standby reads the lease, and probes the leader.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The same while requests wait for a leader.
+/// The poll interval while requests are waiting for a leader.
 const LOOK_EVERY_WAITING: Duration = Duration::from_millis(200);
-/// How long the database may take to hear that a term or the process is over.
+/// Timeout for releasing the lease and for leaving the cluster.
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Runs until the process stops; an error is one that waiting does not mend.
+/// Runs until the process stops. Returns only errors that retrying cannot fix.
 pub(super) async fn run(
     process: Arc<Process>,
     url: DatabaseUrl,
@@ -77,16 +76,16 @@ struct Election {
     keys: Keys,
     peers: Peers,
     me: Member,
-    /// Since when it leads, or stands by.
+    /// When this coordinator entered its current role.
     since: Time,
     has_led: bool,
     following: Option<Following>,
-    /// The token of `context.toml` as the database has it.
+    /// The `context.toml` token, as stored in the database.
     token: Option<String>,
 }
 
-/// The leader of one term, watched by a task of its own: neither a database nor a leader that hangs delays
-/// the look at the other.
+/// The leader of one term. A separate task probes it, so that a hanging database does not delay the
+/// probes, and a hanging leader does not delay lease polling.
 struct Following {
     term: i64,
     /// Monotonic time at which this term was first seen.
@@ -96,7 +95,7 @@ struct Following {
 }
 
 impl Election {
-    /// Waits for the database, and makes keys only if it has none.
+    /// Waits for the database and joins the cluster. Creates keys only if the cluster has none.
     async fn join(
         process: Arc<Process>,
         url: DatabaseUrl,
@@ -104,13 +103,13 @@ impl Election {
         tracker: &mut OutageTracker,
     ) -> anyhow::Result<Self> {
         let membership = Arc::new(Membership::new(url.clone(), Arc::clone(&process.clock)));
-        let folder = process.keys_folder();
-        let keys = match Keys::existing(folder)? {
+        let keys_dir = process.keys_folder();
+        let keys = match Keys::existing(keys_dir)? {
             Some(keys) => keys,
             None => match prepare(&process, &url, &membership, &[], tracker).await? {
-                (_, cluster) if cluster.keys.is_empty() => Keys::open(folder)?,
-                // Another coordinator may have made them in the same folder just now.
-                _ => Keys::existing(folder)?.ok_or_else(|| keys::not_of(&url, folder))?,
+                (_, cluster) if cluster.keys.is_empty() => Keys::open(keys_dir)?,
+                // Another coordinator may have just created them in the same directory.
+                _ => Keys::existing(keys_dir)?.ok_or_else(|| keys::not_of(&url, keys_dir))?,
             },
         };
         process.serve_grpc(grpc, &keys)?;
@@ -138,7 +137,7 @@ impl Election {
         Ok(election)
     }
 
-    /// Passes where this coordinator belongs to the database.
+    /// Fails unless the database is open and uses this coordinator's keys.
     fn check(&self, cluster: &Cluster) -> anyhow::Result<()> {
         let url = &self.url;
         match cluster.status {
@@ -160,20 +159,20 @@ impl Election {
         Ok(())
     }
 
-    /// Follows the leader until it has the lease itself.
+    /// Follows the leader until this coordinator acquires the lease.
     async fn stand_by(&mut self, tracker: &mut OutageTracker) -> anyhow::Result<Arc<Lease>> {
         let mut announce_at = Duration::ZERO;
         loop {
-            let looked = self.look(&mut announce_at, tracker).await;
-            let failure = looked.as_ref().err().map(ToString::to_string);
+            let polled = self.look(&mut announce_at, tracker).await;
+            let failure = polled.as_ref().err().map(ToString::to_string);
             self.process.dispatcher.set_database_error(failure);
-            match looked {
+            match polled {
                 Ok(Some(lease)) => return Ok(lease),
                 Ok(None) => {}
                 Err(error) => {
-                    // Errors of the database pass; any other ends the process.
+                    // Database errors are transient. Any other error ends the process.
                     let error: DatabaseError = error.downcast()?;
-                    // Without the database it keeps to the leader that it knows, while that answers.
+                    // Without the database, keep forwarding to the known leader while it responds.
                     if !self.forwards() {
                         self.stop_following().await;
                         let error = error.to_string();
@@ -211,7 +210,8 @@ impl Election {
             self.token = Some(token.to_string());
         }
         match cluster.lease.step(&self.me, self.has_led) {
-            // Not before there is a `context.toml`: who is ready serves its command line.
+            // Wait for `context.toml`, because the local CLI must work once the coordinator is
+            // ready.
             Step::Follow(_) if self.token.is_none() => {}
             Step::Follow(leader) => {
                 self.follow(leader, &cluster).await;
@@ -221,12 +221,12 @@ impl Election {
             }
             Step::TooOld => {
                 self.stop_following().await;
-                let why = format!(
+                let reason = format!(
                     "there is no leader, and this version cannot become the leader: the database \
                      has data format {}, but this version supports {}; upgrade this coordinator",
                     cluster.lease.format, self.me.format
                 );
-                wait_because(&self.process, &why);
+                wait_because(&self.process, &reason);
             }
             Step::Take => {
                 self.stop_following().await;
@@ -299,16 +299,16 @@ impl Election {
         }
     }
 
-    /// One term. An error ends the process, unless it comes of the lease's end.
+    /// Leads for one term. An error ends the process, unless the lease was lost.
     async fn lead(&mut self, lease: Arc<Lease>, tracker: &mut OutageTracker) -> anyhow::Result<()> {
         (self.has_led, self.since) = (true, self.process.clock.now());
-        // A task of its own: a start computes for a while.
+        // Renew in a separate task, because startup is CPU-bound for a while.
         let mut renewing = JoinSet::new();
         let (membership, kept) = (Arc::clone(&self.membership), Arc::clone(&lease));
         renewing.spawn(async move { membership.keep(&kept).await });
         let ended = self.run_term(&lease, tracker).await;
         let was_lost = !lease.holds();
-        // Otherwise it runs out.
+        // If this fails, the lease expires.
         let _ = timeout(GOODBYE_TIMEOUT, self.membership.release(&lease)).await;
         self.since = self.process.clock.now();
         if !was_lost {
@@ -322,7 +322,7 @@ impl Election {
         self.process.dispatcher.set_waiting(&why, self.since);
         tracker.failed();
         tracker.notify_if_due(&why, &self.keys, &self.peers).await;
-        // The fault may be this coordinator's: the others get the first try.
+        // This coordinator may be at fault, so let the others try first.
         sleep(LOOK_EVERY).await;
         Ok(())
     }
@@ -383,7 +383,7 @@ impl Election {
         ended
     }
 
-    /// Failures are those of the lease's connection, and are told by its renewal.
+    /// Errors are ignored: lease renewal uses the same connection and reports them.
     async fn announce_leading(&self, others: &mut Vec<Identity>) {
         if self.membership.announce(&self.me, self.since).await.is_ok()
             && let Ok(cluster) = self.membership.read().await
@@ -399,7 +399,7 @@ impl Election {
 
     async fn leave(mut self) {
         if self.following.is_some() {
-            // Requests under way get their answers; streams never end by themselves.
+            // Let in-flight requests finish. Streams never end by themselves.
             self.process.servers.shut_down(STEP_TIMEOUT / 2).await;
             self.stop_following().await;
         }
@@ -407,7 +407,8 @@ impl Election {
     }
 }
 
-/// Waits until the database answers, and offers it keys; the address from which it is reached, and how it stands.
+/// Waits until the database responds, and offers it the key fingerprint. Returns this coordinator's
+/// address on that connection, and the cluster state.
 async fn prepare(
     process: &Process,
     url: &DatabaseUrl,
@@ -437,7 +438,7 @@ async fn prepare(
     }
 }
 
-/// Requests are forwarded while the leader answers, and wait while it does not.
+/// Probes the leader. Requests are forwarded while it responds, and wait otherwise.
 async fn watch_leader(process: Arc<Process>, link: Arc<Link>) {
     let (mut was_reached, leader) = (false, &link.leader.address);
     loop {

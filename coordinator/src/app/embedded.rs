@@ -1,4 +1,4 @@
-//! A coordinator on the embedded stores: it is the only one, and leads from its start to its end.
+//! Runs a standalone coordinator on the embedded stores. It is the leader for its whole lifetime.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,12 +33,12 @@ pub(super) struct Started {
     keys: Keys,
 }
 
-/// Starts its one term, and then the servers.
+/// Starts the term, and then the servers.
 pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Started> {
     process.folder.check_embedded()?;
     let has_stores = DataDir::has_stores(process.folder.path());
     let keys = match &process.options.keys {
-        // New keys would open no secret, and no agent would trust them.
+        // New keys could not decrypt the stored secrets, and no agent would trust them.
         Some(folder) if has_stores => Keys::required(folder)?,
         None if has_stores => Keys::reopen(process.folder.path())?,
         _ => Keys::open(process.keys_folder())?,
@@ -55,12 +55,12 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     marker.reset().context(MARKER_UNUSABLE)?;
     let token = context::token(process.folder.path(), &engine).await?;
     process.write_context(&keys, &token)?;
-    let alone = Alone {
+    let standalone = Alone {
         me: process.member(process.grpc.ip()),
         since,
         clock: Arc::clone(&process.clock),
     };
-    term.serve(engine.clone(), &keys, Arc::new(alone)).await?;
+    term.serve(engine.clone(), &keys, Arc::new(standalone)).await?;
     let (directory, min) = (process.folder.path(), process.options.min_free_space);
     term.spawn(
         "disk space",
@@ -83,7 +83,7 @@ async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Ope
     }
 }
 
-/// Runs until the process stops or a part fails.
+/// Runs until the process stops or a critical task fails.
 pub(super) async fn run(process: Arc<Process>, started: Started) -> anyhow::Result<()> {
     let Started { term, engine, keys } = started;
     term.wait().await;

@@ -1,4 +1,4 @@
-//! The sockets of the servers, with room for many that connect at once.
+//! Binds the servers' sockets, with a backlog large enough for connection bursts.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ pub(super) struct Listeners {
     pub(super) metrics: Option<TcpListener>,
 }
 
-/// Before anything else is touched: a port in use is the commonest trouble.
+/// Called early in startup, because a port in use is the most common failure.
 pub(super) fn listen(options: &Options) -> anyhow::Result<Listeners> {
     let bind = |flag: &str, address: SocketAddr| {
         bind(address).with_context(|| {
@@ -40,7 +40,7 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
-    // A restart need not wait for the connections of the former run to be forgotten.
+    // Allows a restart while the previous process's connections are in `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

@@ -1,4 +1,4 @@
-//! What lasts as long as the process, whoever leads: folder, sockets and servers.
+//! State that outlives leadership terms: the data directory, sockets and servers.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -36,7 +36,7 @@ use crate::store::{self, DataDir};
 use crate::tls::{self, ServerTls};
 use crate::{context, grpc};
 
-/// Where the demonstration's site is served, if the port is free.
+/// The demo site's preferred port.
 const DEMO_PORT: u16 = 8442;
 
 pub(super) struct Process {
@@ -54,28 +54,28 @@ pub(super) struct Process {
     pub(super) counters: Arc<HttpMetrics>,
     pub(super) demo_site: Option<(DemoSite, SocketAddr)>,
     pub(super) dispatcher: Dispatcher,
-    /// What it has while it leads.
+    /// `Some` while this coordinator is the leader.
     pub(super) leading: watch::Sender<Option<Leading>>,
     pub(super) servers: Supervisor,
     pub(super) http_expiry: Expiry,
     pub(super) grpc_expiry: Expiry,
-    /// `None`: pages are served without TLS.
+    /// `None` if HTTPS is disabled.
     http_tls: Option<ServerTls>,
-    /// Set once there are keys.
+    /// Set once the keys are loaded.
     grpc_tls: OnceLock<ServerTls>,
 }
 
 impl Process {
-    /// Takes the folder and the ports; nothing is served on them yet.
+    /// Opens the data directory and binds the ports, without serving requests yet.
     pub(super) async fn open(
         mut options: Options,
         storage: StorageOptions,
         local: Local,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
-        let folder = DataDir::open(&options.data)?;
+        let data_dir = DataDir::open(&options.data)?;
         if storage.has_default_min_free
-            && let Ok(disk) = DiskSpace::measure(folder.path())
+            && let Ok(disk) = DiskSpace::measure(data_dir.path())
         {
             options.min_free_space = MinFree::default_for(disk.bytes.total);
         }
@@ -89,7 +89,7 @@ impl Process {
         let hosts = Arc::new(Hosts::new(&public_url, Some(http)));
         let counters = Arc::<HttpMetrics>::default();
         let servers = Supervisor::new(CancellationToken::new());
-        let given = options.http_certificate.clone();
+        let configured = options.http_certificate.clone();
         let process = Self {
             dispatcher: Dispatcher::new(
                 Arc::clone(&hosts),
@@ -103,9 +103,9 @@ impl Process {
             } else {
                 None
             },
-            http_expiry: Expiry::of(given.as_ref()),
+            http_expiry: Expiry::of(configured.as_ref()),
             grpc_expiry: Expiry::of(options.grpc_certificate.as_ref()),
-            http_tls: given.map(|given| ServerTls::new(None, Some(given))),
+            http_tls: configured.map(|configured| ServerTls::new(None, Some(configured))),
             grpc_tls: OnceLock::new(),
             intake: IntakeStatus::closed(),
             leading: watch::Sender::new(None),
@@ -113,7 +113,7 @@ impl Process {
             storage,
             local,
             clock,
-            folder,
+            folder: data_dir,
             http,
             grpc,
             public_url,
@@ -128,7 +128,8 @@ impl Process {
         self.options.keys.as_deref().unwrap_or(self.folder.path())
     }
 
-    /// What it says of itself; `own` is its address where gRPC listens on all.
+    /// This coordinator's membership record. `own` is the address to use if gRPC listens on all
+    /// interfaces.
     pub(super) fn member(&self, own: IpAddr) -> Member {
         let options = &self.options;
         let ip = Some(self.grpc.ip())
@@ -158,7 +159,7 @@ impl Process {
         }
     }
 
-    /// Tells the command line on this machine how to reach gRPC.
+    /// Writes the context file with which the local CLI connects.
     pub(super) fn write_context(&self, keys: &Keys, token: &str) -> anyhow::Result<()> {
         let endpoint = match self.grpc.ip().is_unspecified() {
             true => format!("https://localhost:{}", self.grpc.port()),
@@ -193,12 +194,12 @@ impl Process {
             ..HttpServer::of(handler, descriptors)
         };
         match &self.http_tls {
-            Some(shown) => {
+            Some(server_tls) => {
                 // The TLS listener evicts, because it also sees unfinished handshakes. The HTTP
                 // server still counts how often the limit is reached.
                 let limit = ConnectionLimit::new(budget.http, self.intake.clone())
                     .evicting(evictions.clone());
-                let (config, full) = (shown.https()?, Counter::default());
+                let (config, full) = (server_tls.https()?, Counter::default());
                 let listener = LimitedListener::spawn(pages, config, limit, full, &self.servers);
                 self.spawn_http(listener, server);
             }
@@ -220,36 +221,36 @@ impl Process {
         let own = keys
             .authority
             .kept_certificate(self.folder.path(), &names)?;
-        let shown = self
+        let server_tls = self
             .grpc_tls
             .get_or_init(|| ServerTls::new(Some(own), self.options.grpc_certificate.clone()));
         let stop = self.servers.stop_token();
-        // Forwarded pings come over connections that stand: none waits for a handshake here.
+        // Forwarded pings use established connections, so none waits for a handshake here.
         let budget = ConnectionBudget::of(descriptors::raise());
         let limit = ConnectionLimit::new(budget.grpc, IntakeStatus::default())
             .evicting(self.counters.grpc_evicted.clone());
         let full = self.counters.grpc_full.clone();
-        let listener = LimitedListener::spawn(listener, shown.grpc()?, limit, full, &self.servers);
+        let listener = LimitedListener::spawn(listener, server_tls.grpc()?, limit, full, &self.servers);
         let unused = self.counters.grpc_unused.clone();
         let connections = ReceiverStream::new(listener.connections).map_ok(move |stream| {
             stream.with_first_request_deadline(grpc::FIRST_CALL_TIMEOUT, unused.clone())
         });
         let (dispatcher, proof) = (self.dispatcher.clone(), Proof::of(&keys.secret));
-        let answer = move |request| dispatcher.clone().grpc(request, proof.clone());
-        let serve = grpc::serve_with(answer, connections, stop.cancelled_owned());
+        let handler = move |request| dispatcher.clone().grpc(request, proof.clone());
+        let serve = grpc::serve_with(handler, connections, stop.cancelled_owned());
         self.servers.spawn("gRPC server", Policy::Critical, serve);
         Ok(())
     }
 
-    /// Shows the operator's certificates to those who come from now on.
+    /// Serves the configured certificates to new connections.
     pub(super) fn change_certificates(&self, options: &Options) {
-        if let Some(shown) = self.grpc_tls.get() {
-            shown.change(options.grpc_certificate.clone());
+        if let Some(server_tls) = self.grpc_tls.get() {
+            server_tls.change(options.grpc_certificate.clone());
             self.grpc_expiry.set(options.grpc_certificate.as_ref());
         }
         match (&self.http_tls, &options.http_certificate) {
-            (Some(shown), Some(_)) => {
-                shown.change(options.http_certificate.clone());
+            (Some(server_tls), Some(_)) => {
+                server_tls.change(options.http_certificate.clone());
                 self.http_expiry.set(options.http_certificate.as_ref());
             }
             (None, None) => {}
@@ -259,7 +260,7 @@ impl Process {
 }
 
 async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAddr)> {
-    // The same port after a restart keeps the monitors' targets; any other will do.
+    // Prefer a fixed port, so that the monitors' targets survive a restart.
     let listener = match TcpListener::bind(("127.0.0.1", DEMO_PORT)).await {
         Ok(listener) => listener,
         Err(_) => TcpListener::bind(("127.0.0.1", 0)).await?,
@@ -270,7 +271,7 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
     Ok((site, address))
 }
 
-/// Where people reach the pages, unless the operator says otherwise: where they are served.
+/// The configured public URL, or else the URL of the HTTP listener.
 fn url_for_people(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
     let certificate = options.http_certificate.as_ref();
     let scheme = certificate.map_or("http", |_| "https");

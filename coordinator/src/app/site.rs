@@ -30,7 +30,6 @@ use crate::web_sessions::WebSessions;
 /// Input of [`crate::http::router`] and [`crate::http::metrics_router`].
 #[derive(Clone)]
 pub struct Site {
-    /// The engine.
     pub engine: Handle,
     /// Whether the coordinator is ready.
     pub readiness: Readiness,
@@ -84,7 +83,6 @@ impl Site {
 /// Input of the demo page.
 #[derive(Clone)]
 pub struct Demo {
-    /// The engine.
     pub engine: Handle,
     /// The monitored site.
     pub site: DemoSite,

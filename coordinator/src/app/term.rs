@@ -1,7 +1,8 @@
-//! What runs while this coordinator leads. On the embedded stores that is always.
+//! Starts and stops the components that run only on the leader.
 //!
-//! Up: engine, notifier, services. Down, within a bound: deadlines of heartbeats fire no more, sessions
-//! are let go, the notifier ends its attempts, the engine drains, the stores close.
+//! The start order is engine, notifier, services. Shutdown is time-limited: it suspends heartbeat
+//! deadlines, closes sessions, lets the notifier finish its attempts, drains the engine and closes
+//! the stores.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,15 +40,15 @@ use crate::store::postgres::Lease;
 use crate::store::{State, Stores};
 use crate::web_sessions::WebSessions;
 
-/// How long each step of the way down may take; together they stay within ten seconds.
+/// Timeout for each shutdown step. All steps together take at most ten seconds.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// See the module. It must be shut down, also where its start failed.
+/// One leadership term. It must be shut down even if it failed to start.
 pub(super) struct Term {
     process: Arc<Process>,
     stores: Stores,
     inbox: Inbox,
-    /// Sessions of agents, watchers and open pages.
+    /// Agent sessions, watch streams and dashboard event streams.
     streams: Supervisor,
     notifier: Supervisor,
     core: Supervisor,
@@ -149,7 +150,7 @@ impl Term {
         Ok(engine)
     }
 
-    /// From now on requests are answered here.
+    /// Starts serving requests as the leader.
     pub(super) async fn serve(
         &self,
         engine: Handle,
@@ -238,7 +239,7 @@ impl Term {
             }
             .with_api(rest, Arc::clone(&process.hosts)),
         };
-        // From here on pings are taken: the downtime until now is told ahead of them.
+        // Start accepting pings. The coordinator downtime until now is applied before them.
         process.intake.open();
         process
             .dispatcher
@@ -278,7 +279,7 @@ impl Term {
         Ok(())
     }
 
-    /// Waits until the process stops, or a part fails that the rest cannot do without.
+    /// Waits until the process stops or a critical task fails.
     pub(super) async fn wait(&self) {
         tokio::select! {
             () = self.process.servers.stop_token().cancelled_owned() => {}
@@ -286,14 +287,14 @@ impl Term {
         }
     }
 
-    /// Ends everything in order; an error where a critical part or a store had failed.
+    /// Stops all components in order. Returns an error if a critical task or a store failed.
     pub(super) async fn shut_down(self) -> anyhow::Result<()> {
         let process = &self.process;
         process.intake.close();
         if let Some(leading) = process.leading.send_replace(None) {
             leading.engine.close_sessions();
         }
-        // Where the process stops, requests under way are still answered by this engine.
+        // If the process is stopping, this engine still completes in-flight requests.
         let servers = async {
             if process.servers.stop_token().is_cancelled() {
                 end("doors", &process.servers).await;
@@ -336,7 +337,7 @@ impl Term {
         client.transpose()
     }
 
-    /// What links begin with.
+    /// The public URL without a trailing slash.
     fn link_base(&self) -> String {
         self.process
             .public_url
@@ -359,8 +360,8 @@ pub(super) fn senders(process: &Process, keys: &Keys, inbox: Inbox) -> anyhow::R
     .map(|senders| senders.with_proxy(options.proxy.clone()))
 }
 
-/// What notifications may reach: as far as the agents of `vigilmon up` while the servers are on
-/// loopback, else public addresses and what the operator allowed.
+/// The address policy for notifications. Under `vigilmon up` on loopback, it matches that of the
+/// agents. Otherwise it allows public addresses and the configured networks.
 fn notify_addresses(process: &Process) -> AddressPolicy {
     let Process { options, local, .. } = process;
     let policy = match local.probe_addresses.is_some() && options.is_local() {

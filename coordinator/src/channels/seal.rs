@@ -1,5 +1,5 @@
-//! What users send as channels: its secrets are checked and sealed here, before the engine sees
-//! them, and leave the coordinator only towards the receiver.
+//! Validates channel requests and encrypts their secrets before they reach the engine. The secrets
+//! leave the coordinator only in requests to the channel's destination.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,24 +18,24 @@ use vigilmon_runtime::random;
 use super::{Checker, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::engine::CommandError;
 
-/// A channel's kind, checked and sealed, and a secret that was made for it, to be shown once.
+/// Validated channel settings with encrypted secrets, and any generated secret to show once.
 pub(crate) type Checked = (ChannelKind, Option<String>);
 
 impl Checker {
-    /// As [`Self::seal`], on a thread where it may wait: a mail relay may be asked about an address.
+    /// Runs [`Self::seal`] on a blocking thread, because it may query the SMTP server.
     ///
     /// # Errors
     /// The coordinator is stopping.
     pub(crate) async fn seal_waiting(
         self: &Arc<Self>,
-        given: Option<Kind>,
+        input: Option<Kind>,
         stored: Option<ChannelKind>,
         problems: &mut Problems,
     ) -> Result<Option<Checked>, CommandError> {
         let checker = Arc::clone(self);
         let work = tokio::task::spawn_blocking(move || {
             let mut found = Problems::none();
-            let sealed = checker.seal(given.as_ref(), stored.as_ref(), &mut found);
+            let sealed = checker.seal(input.as_ref(), stored.as_ref(), &mut found);
             (sealed, found)
         });
         let sealed = work.await;
@@ -45,16 +45,18 @@ impl Checker {
         Ok(sealed)
     }
 
-    /// Checks and seals a kind; `None` with at least one problem noted. Secrets that come masked
-    /// are those of `stored`, if that is of the same kind. One that comes again stays sealed as it
-    /// is, so that a kind which is meant to be the same is equal.
+    /// Validates channel settings and encrypts their secrets. Returns `None` after recording at
+    /// least one problem.
+    ///
+    /// Masked secrets are taken from `stored` if it has the same type. An unchanged secret keeps
+    /// its ciphertext, so that unchanged settings compare equal.
     pub(crate) fn seal(
         &self,
-        given: Option<&Kind>,
+        input: Option<&Kind>,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
     ) -> Option<Checked> {
-        let kind = match given {
+        let kind = match input {
             Some(Kind::Webhook(webhook)) => return self.webhook(webhook, stored, problems),
             Some(Kind::Email(email)) => ChannelKind::Email {
                 to: noted(self.email(&email.to), problems)?,
@@ -77,15 +79,15 @@ impl Checker {
 
     fn service(
         &self,
-        given: &v1::ServiceChannel,
+        input: &v1::ServiceChannel,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
     ) -> Option<ChannelKind> {
-        let Some(service) = Service::named(&given.name) else {
+        let Some(service) = Service::named(&input.name) else {
             let remedy = format!("use one of: {}", SERVICES.map(|it| it.name).join(", "));
             problems.add(
                 "service.name",
-                format!("unknown service `{:.40}`", given.name),
+                format!("unknown service `{:.40}`", input.name),
                 remedy,
             );
             return None;
@@ -99,7 +101,7 @@ impl Checker {
             Some(_) | None => (None, &BTreeMap::new()),
         };
         let kept = |name: &str| kept.get(name).and_then(secret_of);
-        let url = given.settings.get(URL).filter(|url| !url.is_empty());
+        let url = input.settings.get(URL).filter(|url| !url.is_empty());
         let url = url.map_or(service.address, String::as_str);
         let receiver = noted(
             self.receiver(service.name, url, was_shown.zip(kept(URL))),
@@ -114,17 +116,17 @@ impl Checker {
 
         let (mut settings, mut is_complete) = (Settings::default(), true);
         // Sorted, so that errors have a stable order.
-        for (name, value) in given.settings.iter().collect::<BTreeMap<_, _>>() {
+        for (name, value) in input.settings.iter().collect::<BTreeMap<_, _>>() {
             let field = format!("{}.{name:.40}", service.name);
             match value.as_str() {
                 MASK => {
-                    let opened = keep(&field, kept(name), has_moved).and_then(|sealed| {
-                        let opened = self.key.unseal_text(&sealed.0);
-                        opened.map_err(|error| {
+                    let plaintext = keep(&field, kept(name), has_moved).and_then(|sealed| {
+                        let plaintext = self.key.unseal_text(&sealed.0);
+                        plaintext.map_err(|error| {
                             problem(&field, error.to_string(), "specify the value")
                         })
                     });
-                    match noted(opened, problems) {
+                    match noted(plaintext, problems) {
                         Some(value) => settings.set(name, &value),
                         None => is_complete = false,
                     }
@@ -151,7 +153,7 @@ impl Checker {
         })
     }
 
-    /// A secret that comes again stays sealed as it is.
+    /// Encrypts `text`, reusing the stored ciphertext if the secret is unchanged.
     fn sealed(&self, text: &str, kept: Option<&Sealed>) -> Sealed {
         let sealed = Sealed(self.key.seal(text.as_bytes()));
         kept.filter(|kept| self.same(kept, &sealed))
@@ -178,14 +180,14 @@ impl Checker {
             return Ok((shown, kept.clone()));
         }
         match service::misplaced(kind, &text) {
-            Some(wrong) => Err(problem(&field, wrong.message, wrong.remedy)),
+            Some(mismatch) => Err(problem(&field, mismatch.message, mismatch.remedy)),
             None => Ok((shown, url)),
         }
     }
 
     fn webhook(
         &self,
-        given: &v1::WebhookChannel,
+        input: &v1::WebhookChannel,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
     ) -> Option<Checked> {
@@ -195,16 +197,16 @@ impl Checker {
             }) => (Some((shown, url)), Some(secret)),
             Some(_) | None => (None, None),
         };
-        let url = self.receiver("webhook", &given.url, kept_url);
-        let secret = match (given.secret.as_str(), kept_secret) {
+        let url = self.receiver("webhook", &input.url, kept_url);
+        let secret = match (input.secret.as_str(), kept_secret) {
             (MASK | "", Some(kept)) => Ok((kept.clone(), None)),
             (MASK, None) => Err(not_stored("webhook.secret")),
             ("", None) => self.webhook_secret(None, random::bytes()),
             (secret, kept) => {
                 let sealed = self.webhook_secret(Some(secret), random::bytes());
-                sealed.map(|(sealed, made)| match kept {
-                    Some(kept) if self.same(kept, &sealed) => (kept.clone(), made),
-                    Some(_) | None => (sealed, made),
+                sealed.map(|(sealed, generated)| match kept {
+                    Some(kept) if self.same(kept, &sealed) => (kept.clone(), generated),
+                    Some(_) | None => (sealed, generated),
                 })
             }
         };
@@ -215,10 +217,10 @@ impl Checker {
             .zip(kept_url)
             .is_some_and(|(new, old)| !is_same_origin(&new.0, old.0));
         let (template, headers) = noted(
-            self.template_and_headers(given, stored, has_moved),
+            self.template_and_headers(input, stored, has_moved),
             problems,
         )?;
-        let ((shown, url), (secret, made)) = (url?, secret?);
+        let ((shown, url), (secret, generated)) = (url?, secret?);
         Some((
             ChannelKind::Webhook {
                 shown,
@@ -227,13 +229,13 @@ impl Checker {
                 template,
                 headers,
             },
-            made,
+            generated,
         ))
     }
 
     fn template_and_headers(
         &self,
-        given: &v1::WebhookChannel,
+        input: &v1::WebhookChannel,
         stored: Option<&ChannelKind>,
         has_moved: bool,
     ) -> Result<(Option<Sealed>, BTreeMap<String, StoredValue>), Problems> {
@@ -244,13 +246,13 @@ impl Checker {
             Some(_) | None => (None, &BTreeMap::new()),
         };
         let mut problems = Problems::none();
-        let pairs: Vec<(&str, &str)> = given
+        let pairs: Vec<(&str, &str)> = input
             .headers
             .iter()
             .map(|it| (it.name.trim(), it.value.trim()))
             .collect();
         template::check_headers(&pairs, &mut problems);
-        let template = match given.template.trim() {
+        let template = match input.template.trim() {
             "" => None,
             _ if self.addresses.is_public_only() => {
                 problems.add("webhook.template", NO_TEMPLATES, NO_TEMPLATES_REMEDY);
@@ -264,12 +266,12 @@ impl Checker {
                 let content_type = pairs
                     .iter()
                     .find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
-                let sealed = self.sealed(&given.template, kept_template);
+                let sealed = self.sealed(&input.template, kept_template);
                 let check = match kept_template == Some(&sealed) {
                     true => template::check_stored,
                     false => template::check,
                 };
-                check(&given.template, content_type.map(|it| it.1), &mut problems);
+                check(&input.template, content_type.map(|it| it.1), &mut problems);
                 Some(sealed)
             }
         };
@@ -289,7 +291,7 @@ impl Checker {
         problems.or((template, headers))
     }
 
-    /// Sealing twice gives two texts: secrets are the same when they open to the same.
+    /// Compares plaintexts, because encryption is randomized.
     fn same(&self, one: &Sealed, other: &Sealed) -> bool {
         match (self.key.unseal(&one.0), self.key.unseal(&other.0)) {
             (Ok(one), Ok(other)) => *one == *other,
@@ -323,7 +325,7 @@ fn keep(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, P
     }
 }
 
-/// A `…` that stands for nothing.
+/// The error for a `…` without a stored value.
 fn not_stored(field: &str) -> Problems {
     let message = "`…` keeps the stored value, but no value is stored";
     problem(field, message, "specify the value")
@@ -335,10 +337,10 @@ fn problem(field: &str, message: impl Into<String>, remedy: impl Into<String>) -
     problems
 }
 
-/// A secret that was made is shown in the answer that made it, and never again.
-pub(crate) fn show_once(mut channel: v1::Channel, made: Option<String>) -> v1::Channel {
-    if let (Some(Kind::Webhook(webhook)), Some(made)) = (&mut channel.kind, made) {
-        webhook.secret = made;
+/// Adds a newly generated secret to the response. It is never shown again.
+pub(crate) fn show_once(mut channel: v1::Channel, generated: Option<String>) -> v1::Channel {
+    if let (Some(Kind::Webhook(webhook)), Some(generated)) = (&mut channel.kind, generated) {
+        webhook.secret = generated;
     }
     channel
 }

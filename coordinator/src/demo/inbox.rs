@@ -1,29 +1,29 @@
-//! The demonstration's inbox: the last messages, kept in memory and shown on `/demo`.
+//! The demo inbox, which keeps recent notifications in memory for `/demo`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use vigilmon_common::time::Time;
 
-/// How many messages are kept; older ones go.
+/// Beyond this many notifications, the oldest is dropped.
 const KEPT_MAX: usize = 200;
 
-/// The last messages; cheap to clone, all clones are one inbox.
+/// Recent notifications. Clones share the same inbox.
 #[derive(Clone, Debug, Default)]
 pub struct Inbox(Arc<Mutex<VecDeque<InboxMessage>>>);
 
-/// A message as it arrived.
+/// A received notification.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct InboxMessage {
-    /// Its key.
+    /// The idempotency key.
     pub key: String,
-    /// When it arrived.
+    /// The time of receipt.
     pub at: Time,
-    /// The event's type.
+    /// The event type.
     pub event: String,
-    /// The first fact.
+    /// The summary line.
     pub subject: String,
-    /// All facts, a line each.
+    /// The body, with one detail per line.
     pub text: String,
 }
 
@@ -31,20 +31,20 @@ impl Inbox {
     /// The messages, oldest first.
     #[must_use]
     pub fn messages(&self) -> Vec<InboxMessage> {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.iter().cloned().collect()
+        let messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        messages.iter().cloned().collect()
     }
 
-    /// Takes a message, once per key.
+    /// Adds a notification unless its idempotency key is already present.
     pub(crate) fn take(&self, message: InboxMessage) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if kept.iter().any(|known| known.key == message.key) {
+        let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if messages.iter().any(|known| known.key == message.key) {
             return;
         }
-        if kept.len() == KEPT_MAX {
-            kept.pop_front();
+        if messages.len() == KEPT_MAX {
+            messages.pop_front();
         }
-        kept.push_back(message);
+        messages.push_back(message);
     }
 }
 
@@ -68,8 +68,8 @@ mod tests {
         for key in (0..KEPT_MAX + 5).flat_map(|key| [key, key]) {
             inbox.take(message(key));
         }
-        let kept = inbox.messages();
-        assert_eq!(kept.len(), KEPT_MAX);
-        assert_eq!(kept[0].key, "5");
+        let messages = inbox.messages();
+        assert_eq!(messages.len(), KEPT_MAX);
+        assert_eq!(messages[0].key, "5");
     }
 }

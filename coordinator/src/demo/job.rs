@@ -1,6 +1,5 @@
-//! The demonstration's job: a real one, which fetches the site and then pings its heartbeat over
-//! HTTP, as any job elsewhere would. If the site is broken it fails, and a job that fails does not
-//! say that it is done.
+//! The demo job, which fetches the demo site and then pings its heartbeat over HTTP. While the site
+//! is broken, the job fails and sends no ping.
 
 use std::time::Duration;
 
@@ -10,12 +9,11 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use vigilmon_runtime::clock::SharedClock;
 
-/// How often it runs, at once for the first time.
+/// The first run starts immediately.
 const EVERY: Duration = Duration::from_secs(4);
-/// How long one of its requests may take.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-/// See the module.
+/// The periodic job that the demo heartbeat monitors.
 #[derive(Debug)]
 pub struct DemoJob {
     client: Client,
@@ -24,15 +22,15 @@ pub struct DemoJob {
 }
 
 impl DemoJob {
-    /// A job that fetches `site` and pings at `ping_url`.
+    /// Creates a job that fetches `site` and pings `ping_url`.
     ///
     /// # Errors
-    /// No client for HTTP can be made.
+    /// The HTTP client cannot be created.
     pub fn new(site: String, ping_url: String) -> anyhow::Result<Self> {
         let client = Client::builder()
             .user_agent(concat!("demo-job/", env!("CARGO_PKG_VERSION")))
             .timeout(PATIENCE)
-            // Both are on this machine.
+            // Both URLs are local.
             .no_proxy()
             .build()
             .context("cannot create an HTTP client")?;
@@ -43,17 +41,17 @@ impl DemoJob {
         })
     }
 
-    /// Runs it again and again, until `stop`.
+    /// Runs the job periodically until `stop` is canceled.
     ///
     /// # Errors
-    /// None: a run that fails is what heartbeats are for.
+    /// Never. The heartbeat detects failed runs.
     pub async fn run(self, clock: SharedClock, stop: CancellationToken) -> anyhow::Result<()> {
         let mut ticks = tokio::time::interval(EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while stop.run_until_cancelled(ticks.tick()).await.is_some() {
             match stop.run_until_cancelled(self.work(&clock)).await {
                 Some(Ok(())) => {}
-                // Without its URL, which an error of the client names.
+                // The URL has been stripped from the error.
                 Some(Err(error)) => tracing::debug!(%error, "demo job run failed"),
                 None => break,
             }
@@ -63,14 +61,14 @@ impl DemoJob {
 
     async fn work(&self, clock: &SharedClock) -> anyhow::Result<()> {
         let began = clock.monotonic();
-        let answer = self.client.get(&self.site).send().await;
-        let answer = answer.map_err(reqwest::Error::without_url)?;
+        let response = self.client.get(&self.site).send().await;
+        let response = response.map_err(reqwest::Error::without_url)?;
         ensure!(
-            answer.status() == 200,
+            response.status() == 200,
             "the site returned {}",
-            answer.status()
+            response.status()
         );
-        let text = answer.text().await.map_err(reqwest::Error::without_url)?;
+        let text = response.text().await.map_err(reqwest::Error::without_url)?;
         let took = clock.monotonic().saturating_sub(began);
         let report = format!(
             "fetched {} in {} ms\n\n{text}",
@@ -78,11 +76,11 @@ impl DemoJob {
             took.as_millis().max(1)
         );
         let ping = self.client.post(&self.ping_url).body(report).send().await;
-        let answer = ping.map_err(reqwest::Error::without_url)?;
+        let response = ping.map_err(reqwest::Error::without_url)?;
         ensure!(
-            answer.status() == 200,
+            response.status() == 200,
             "the ping URL returned {}",
-            answer.status()
+            response.status()
         );
         Ok(())
     }

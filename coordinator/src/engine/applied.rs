@@ -1,7 +1,7 @@
-//! Up to which group results have been applied, while several owners apply them side by side.
+//! Tracks the watermark of applied result batches across concurrent owners.
 //!
-//! The mark never runs ahead: it is below every group that is stored and not yet applied. Too low
-//! is harmless, since applying a result twice changes nothing.
+//! The watermark stays below every batch that is stored but not yet applied. A lagging watermark is
+//! harmless, because applying a result is idempotent.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,19 +10,19 @@ use crate::store::HistoryNo;
 
 #[derive(Debug, Default)]
 struct State {
-    /// For each group under way: a mark that is certainly below it.
+    /// For each in-flight batch, a history number known to be below it.
     floors: BTreeMap<u64, HistoryNo>,
     next: u64,
     newest: HistoryNo,
     stored: HistoryNo,
 }
 
-/// See the module.
+/// The history number up to which all results are applied.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Applied(Arc<Mutex<State>>);
 
-/// A group under way. One that is dropped without [`Ticket::applied`] holds the mark below it for
-/// good: what failed is applied again after the restart.
+/// An in-flight batch. If dropped without [`Ticket::applied`], it blocks the watermark permanently,
+/// so that the batch is replayed after the restart.
 pub(crate) struct Ticket {
     of: Applied,
     number: u64,
@@ -30,7 +30,7 @@ pub(crate) struct Ticket {
 }
 
 impl Applied {
-    /// Starts at what the store says.
+    /// Starts from the stored watermark.
     pub(crate) fn new(mark: HistoryNo) -> Self {
         let state = State {
             newest: mark,
@@ -40,7 +40,7 @@ impl Applied {
         Self(Arc::new(Mutex::new(state)))
     }
 
-    /// A group is about to be stored; `last` is the newest number given so far.
+    /// Registers a batch before it is stored. `last` is the highest number assigned so far.
     pub(crate) fn begin(&self, last: HistoryNo) -> Ticket {
         let mut state = self.lock();
         let number = state.next;
@@ -53,7 +53,7 @@ impl Applied {
         }
     }
 
-    /// The mark, if it moved since it was last stored.
+    /// The watermark, if it has advanced since it was last stored.
     pub(crate) fn to_store(&self) -> Option<HistoryNo> {
         let mut state = self.lock();
         let floor = state.floors.values().copied().min();
@@ -64,7 +64,7 @@ impl Applied {
         })
     }
 
-    /// The mark as last stored.
+    /// The last stored watermark.
     pub(crate) fn stored(&self) -> HistoryNo {
         self.lock().stored
     }
@@ -75,12 +75,12 @@ impl Applied {
 }
 
 impl Ticket {
-    /// The group got this number.
+    /// Records the history number assigned to the batch.
     pub(crate) fn stored(&mut self, no: HistoryNo) {
         self.no = no;
     }
 
-    /// The group has been applied and what followed is committed.
+    /// Records that the batch is applied and its effects are committed.
     pub(crate) fn applied(self) {
         let mut state = self.of.lock();
         state.floors.remove(&self.number);

@@ -1,4 +1,4 @@
-//! Audit entries: who did what to which object, committed with the change itself.
+//! Builds audit log entries, which are committed together with the change that they record.
 
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::ProjectId;

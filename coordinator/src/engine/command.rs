@@ -1,4 +1,4 @@
-//! What the servers ask of the engine, who has to answer, and why it may refuse.
+//! Inputs and errors of engine commands, and their routing to the owner tasks.
 
 use tokio::sync::{mpsc, oneshot};
 use vigilmon_common::id::{AgentId, BootId, IncidentId, MonitorId, SessionId, TokenId};
@@ -7,7 +7,7 @@ use vigilmon_common::incident::{ActionKind, Incident};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 
-/// Who asks. Written into the audit log and into transitions made by hand.
+/// The caller of a command, as recorded in the audit log and in manual incident transitions.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Actor {
     /// The token's name, the account's email address, or `coordinator` for what the process does itself.
@@ -23,7 +23,7 @@ impl Actor {
         }
     }
 
-    /// A ping by slug that makes its heartbeat.
+    /// The actor for a heartbeat that a slug ping creates automatically.
     #[must_use]
     pub fn slug_ping() -> Self {
         Self {
@@ -32,82 +32,69 @@ impl Actor {
     }
 }
 
-/// An agent that comes: already admitted by its token, its region and versions checked.
+/// A connecting agent whose token, region and versions have been validated.
 #[derive(Debug)]
 pub struct Arrival {
-    /// The token that it came with.
+    /// The token that it authenticated with.
     pub token: TokenId,
-    /// What it calls itself.
+    /// The agent's self-reported name.
     pub name: Name,
     /// The region that it votes for.
     pub region: Region,
-    /// This run of its process.
+    /// Identifies this run of the agent process.
     pub boot: BootId,
-    /// Its version.
+    /// The agent's version.
     pub build: String,
-    /// What it can do, as it said itself.
+    /// The agent's self-reported capabilities.
     pub capabilities: Vec<String>,
-    /// The session that begins.
+    /// The new session.
     pub session: SessionId,
 }
 
 impl Arrival {
-    /// The agent's id: derived, so a restart keeps it.
+    /// The agent's ID, derived from its token and name so that it survives restarts.
     #[must_use]
     pub fn agent(&self) -> AgentId {
         identity::agent_id(self.token, self.name.as_str())
     }
 }
 
-/// Something done by hand to the open incident of a monitor.
+/// A manual action on a monitor's open incident.
 pub(crate) struct OperatorAction {
-    /// The monitor.
     pub(crate) monitor: MonitorId,
-    /// The incident that is meant.
     pub(crate) incident: IncidentId,
-    /// Who does it.
     pub(crate) by: Actor,
-    /// What.
     pub(crate) what: ActionKind,
-    /// Gets the incident as it is afterwards.
+    /// Receives the updated incident.
     pub(crate) reply: oneshot::Sender<Result<Incident, CommandError>>,
 }
 
-/// What kind of object a command names; the word that errors use.
+/// A resource type, as named in errors.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Object {
-    /// A monitor.
     Monitor,
-    /// A heartbeat.
     Heartbeat,
-    /// What came with a ping.
+    /// The request body of a ping.
     PingBody,
-    /// An incident.
     Incident,
-    /// A channel.
     Channel,
-    /// A message to a channel.
+    /// A notification for one channel.
     Delivery,
-    /// A route.
     Route,
     Silence,
     /// A maintenance window.
     Maintenance,
-    /// A status page.
     StatusPage,
     /// A post on a status page.
     Post,
     /// An email subscriber of a status page.
     Subscriber,
-    /// A region.
     Region,
-    /// An agent.
     Agent,
-    /// A token of agents.
     AgentToken,
     /// The configuration of a project as a whole.
     Configuration,
-    /// A token of the API.
+    /// An API token.
     Token,
     /// A member of a project, or an invitation.
     Member,
@@ -117,7 +104,7 @@ pub enum Object {
 }
 
 impl Object {
-    /// The word for people.
+    /// The name to use in messages.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -145,42 +132,37 @@ impl Object {
     }
 }
 
-/// Why a command was not carried out. Nothing changed then.
+/// The reason that a command failed. A failed command changes nothing.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum CommandError {
-    /// The input breaks rules; all of them are listed.
+    /// The input is invalid. Lists all problems.
     #[error("{0}")]
     Invalid(Problems),
     /// The named object does not exist.
     #[error("{} `{reference}` does not exist", object.as_str())]
     NotFound {
-        /// What sort of object.
         object: Object,
-        /// The name or id that was given.
+        /// The requested name or ID.
         reference: String,
     },
     /// The name is taken.
     #[error("{} `{name}` already exists", object.as_str())]
     Exists {
-        /// What sort of object.
         object: Object,
-        /// The name.
         name: String,
     },
     /// The object changed since the caller read it.
     #[error("{} `{reference}` was modified concurrently; reload it and try again", object.as_str())]
     Conflict {
-        /// What sort of object.
         object: Object,
-        /// The name or id that was given.
+        /// The requested name or ID.
         reference: String,
     },
-    /// A rule forbids it now.
+    /// The command is not allowed in the current state.
     #[error("{message}")]
     Refused {
-        /// What and why.
         message: String,
-        /// What to do instead; empty without a remedy.
+        /// The suggested remedy, or empty.
         hint: String,
     },
     /// The engine is stopping or its store fails.
@@ -189,14 +171,13 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    /// The engine does not answer any more.
+    /// The error for an engine that is shutting down.
     #[must_use]
     pub fn stopping() -> Self {
         Self::Unavailable("it is stopping".to_owned())
     }
 }
 
-/// There is no such object.
 pub(crate) fn not_found(object: Object, reference: &str) -> CommandError {
     CommandError::NotFound {
         object,
@@ -204,8 +185,7 @@ pub(crate) fn not_found(object: Object, reference: &str) -> CommandError {
     }
 }
 
-/// Refuses to go on over another version than the one that the caller read; without an etag
-/// whatever is stored is meant.
+/// Fails with a conflict if `etag` is set and differs from the stored version.
 pub(crate) fn same_version(
     etag: Option<u64>,
     version: u64,
@@ -227,7 +207,7 @@ impl From<Problems> for CommandError {
     }
 }
 
-/// Which owner has a monitor: shards are dealt out in turn.
+/// The index of a monitor's owner. Shards are distributed round-robin.
 pub(crate) fn owner_of(monitor: MonitorId, owners: usize) -> usize {
     if owners == 1 {
         0
@@ -236,7 +216,7 @@ pub(crate) fn owner_of(monitor: MonitorId, owners: usize) -> usize {
     }
 }
 
-/// Hands a message to an owner; waits while its mailbox is full.
+/// Sends a message to an owner, waiting while its mailbox is full.
 pub(crate) async fn send<T>(to: &mpsc::Sender<T>, message: T) -> Result<(), CommandError> {
     to.send(message).await.map_err(|_| CommandError::stopping())
 }

@@ -1,4 +1,4 @@
-//! What the owners share: stores, clocks, the session table, and where things leave.
+//! State shared by the owner tasks: stores, clock, session table, notifier and event stream.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,27 +27,26 @@ use crate::metrics::Metrics;
 use crate::notify::Waiting;
 use crate::store::Stores;
 
-/// Gets outbox rows once they are committed.
+/// Receives outbox entries once they are committed.
 #[async_trait]
 pub trait Notifier: Send + Sync {
-    /// These rows are new, or their channel may be tried again. Must not block.
+    /// These entries are new, or their channel can be retried. Must not block.
     fn added(&self, rows: Vec<Row>);
 
-    /// A channel was saved: what it is, or whether it is enabled, may have changed. Must not block.
+    /// A channel's settings or enabled state may have changed. Must not block.
     fn channel_changed(&self, channel: &Channel);
 
     /// A silence may have ended early. Must not block.
     fn silence_ended(&self) {}
 
-    /// Dependencies may no longer hold the waiting rows of these incidents. Must not block.
+    /// Dependency holds on these incidents' pending entries may have ended. Must not block.
     fn holds_changed(&self, _incidents: Vec<IncidentId>) {}
 
-    /// What waits for a channel, the row that is due first in front; `None` when the notifier does
-    /// not answer.
+    /// A channel's pending entries, ordered by due time. `None` if the notifier does not respond.
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;
 }
 
-/// Takes rows and tells nobody: for tests of what is not about messages.
+/// Discards outbox entries, for tests that do not involve notifications.
 pub(crate) struct NoopNotifier;
 
 #[async_trait]
@@ -61,23 +60,21 @@ impl Notifier for NoopNotifier {
     }
 }
 
-/// Numbers outbox rows, growing over restarts.
+/// Allocates outbox entry IDs, which keep increasing across restarts.
 #[derive(Debug)]
 pub(crate) struct RowIds(AtomicU64);
 
 impl RowIds {
-    /// Goes on above the newest number that was ever stored.
+    /// Continues after the highest ID ever stored.
     pub(crate) fn above(newest: u64) -> Self {
         Self(AtomicU64::new(newest + 1))
     }
 
-    /// The next number.
     pub(crate) fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed)
     }
 }
 
-/// See the module.
 #[derive(Clone)]
 pub(crate) struct EngineContext {
     pub(crate) stores: Stores,
@@ -92,16 +89,16 @@ pub(crate) struct EngineContext {
     pub(crate) projects: Projects,
     pub(crate) accounts: SharedAccounts,
     pub(crate) mailings: SharedMailings,
-    /// The monitors that fail in some regions against the others; mostly none.
+    /// Monitors whose failing regions are outvoted by the others. Usually empty.
     pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
     /// The state of the monitors that others may depend on.
     pub(crate) ancestors: Ancestors,
-    /// What was observed and what was down in the last 90 days.
+    /// Observed time and downtime of the last 90 days.
     pub(crate) uptime: SharedUptime,
     pub(super) older_marks: OlderMarksCache,
-    /// What the agents may reach, where that is known here.
+    /// The agents' address policy, if the coordinator knows it.
     pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
-    /// What watchers are told.
+    /// Publishes events to watch streams.
     pub(crate) events: Events,
 }
 

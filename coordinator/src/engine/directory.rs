@@ -51,19 +51,19 @@ pub use status_pages::PublicPage;
 use super::command::{CommandError, Object};
 use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
-/// Fewest characters that stand for an agent's id.
+/// Minimum length of an agent ID prefix.
 const ID_PREFIX_MIN: usize = 4;
-/// Agents that are listed where a name fits several; an error's message holds so many.
+/// Maximum number of candidates listed in an ambiguous agent error.
 const AGENTS_NAMED_MAX: usize = 10;
 
-/// How an agent stands, in one word.
+/// An agent's connection state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AgentState {
-    /// It has a session.
+    /// The agent has a session.
     Connected,
-    /// It has none.
+    /// The agent has no session.
     Lost,
-    /// It, or its token, was revoked.
+    /// The agent or its token was revoked.
     Revoked,
 }
 
@@ -77,20 +77,19 @@ impl std::fmt::Display for AgentState {
     }
 }
 
-/// An agent: what is stored of it and how it stands now.
+/// An agent's stored record and live state.
 #[derive(Clone, Debug)]
 pub struct AgentView {
-    /// What is stored.
     pub record: AgentRecord,
-    /// Its live session.
+    /// `None` while disconnected.
     pub session: Option<SessionId>,
-    /// Since when it has (not) had one.
+    /// When the agent last connected or disconnected.
     pub since: Time,
     /// How many monitors are assigned to it.
     pub monitors: usize,
     /// Monitors that it cannot check.
     pub rejected: Vec<Reject>,
-    /// How it fares, by its own account.
+    /// The agent's self-reported health.
     pub health: Option<Health>,
     /// How often other processes with the same name and token have displaced it.
     pub takeovers: Takeovers,
@@ -98,7 +97,7 @@ pub struct AgentView {
     pub clock: SkewTracker,
 }
 
-/// See the module.
+/// The in-memory index of one project's resources.
 #[derive(Debug, Default)]
 pub struct Directory {
     entries: Entries,
@@ -152,13 +151,12 @@ impl Directory {
         )
     }
 
-    /// A monitor by id.
     #[must_use]
     pub fn monitor_by_id(&self, id: MonitorId) -> Option<&Arc<Monitor>> {
         self.monitors.get(&id)
     }
 
-    /// All monitors by name.
+    /// All monitors, sorted by name.
     pub fn monitors(&self) -> impl Iterator<Item = &Arc<Monitor>> {
         self.names.values().filter_map(|id| self.monitors.get(id))
     }
@@ -184,7 +182,6 @@ impl Directory {
         Arc::clone(self.catalog.get_or_init(build))
     }
 
-    /// The monitor of this name.
     #[must_use]
     pub fn monitor_named(&self, name: &Name) -> Option<&Arc<Monitor>> {
         self.monitors.get(self.names.get(name)?)
@@ -222,7 +219,6 @@ impl Directory {
         )
     }
 
-    /// All channels.
     #[must_use]
     pub const fn channels(&self) -> &BTreeMap<ChannelId, Channel> {
         &self.channels
@@ -250,7 +246,7 @@ impl Directory {
         Ok(Some(found.id))
     }
 
-    /// Ids of channels by name.
+    /// Channel IDs by name.
     #[must_use]
     pub fn channel_names(&self) -> BTreeMap<Name, ChannelId> {
         self.channels
@@ -259,7 +255,7 @@ impl Directory {
             .collect()
     }
 
-    /// What names a channel: routes, monitors, heartbeats, and channels whose fallback it is.
+    /// The routes, monitors, heartbeats and other channels (by fallback) that refer to a channel.
     #[must_use]
     pub fn users_of_channel(&self, id: ChannelId) -> Vec<String> {
         let (routes, channels) = (self.routes.values(), self.channels.values());
@@ -360,7 +356,6 @@ impl Directory {
         )
     }
 
-    /// All routes.
     #[must_use]
     pub const fn routes(&self) -> &BTreeMap<RouteId, Route> {
         &self.routes
@@ -443,7 +438,7 @@ impl Directory {
         }
     }
 
-    /// How people call a region.
+    /// A region's configured display name, or the one derived from its ID.
     #[must_use]
     pub fn display_name(&self, region: &Region) -> String {
         let set = self
@@ -454,17 +449,17 @@ impl Directory {
         set.unwrap_or_else(|| region.display_name())
     }
 
-    /// An agent by id, or by name where only one has it.
+    /// Like `find_agent`, but returns `None` instead of an error.
     #[must_use]
     pub fn agent(&self, reference: &str) -> Option<&AgentView> {
         self.find_agent(reference).ok()
     }
 
-    /// An agent by id, by name, or by the first characters of its id. Where several have the name,
-    /// it means the one that was not revoked.
+    /// Finds an agent by ID, name or ID prefix. Among agents with the same name, revoked ones yield
+    /// to the others.
     ///
     /// # Errors
-    /// There is none, or it may be any of several; those are named by id.
+    /// No agent matches, or several do, in which case the error lists their IDs.
     pub fn find_agent(&self, reference: &str) -> Result<&AgentView, CommandError> {
         if let Some(found) = reference.parse().ok().and_then(|id| self.agents.get(&id)) {
             return Ok(found);
@@ -474,22 +469,22 @@ impl Directory {
         let named: Vec<_> = all()
             .filter(|a| Some(&a.record.name) == name.as_ref())
             .collect();
-        let good = named.iter().filter(|a| a.record.revoked_at.is_none());
-        let good: Vec<_> = good.copied().collect();
-        match (&good[..], &named[..]) {
+        let active = named.iter().filter(|a| a.record.revoked_at.is_none());
+        let active: Vec<_> = active.copied().collect();
+        match (&active[..], &named[..]) {
             ([only], _) | ([], [only]) => return Ok(only),
             ([], []) => {}
             ([], several) | (several, _) => {
                 return Err(ambiguous_agent(several, "are named", reference));
             }
         }
-        let begin = reference.to_ascii_lowercase();
-        let begins = |a: &&AgentView| a.record.id.to_string().starts_with(&begin);
-        let begun: Vec<_> = match begin.len() {
+        let prefix = reference.to_ascii_lowercase();
+        let has_prefix = |a: &&AgentView| a.record.id.to_string().starts_with(&prefix);
+        let by_prefix: Vec<_> = match prefix.len() {
             0..ID_PREFIX_MIN => Vec::new(),
-            _ => all().filter(begins).collect(),
+            _ => all().filter(has_prefix).collect(),
         };
-        match &begun[..] {
+        match &by_prefix[..] {
             [only] => Ok(only),
             [] => Err(CommandError::NotFound {
                 object: Object::Agent,
@@ -503,7 +498,6 @@ impl Directory {
         }
     }
 
-    /// All agents.
     #[must_use]
     pub const fn agents(&self) -> &BTreeMap<AgentId, AgentView> {
         &self.agents
@@ -544,7 +538,7 @@ impl Directory {
             .collect()
     }
 
-    /// An agent of this region with a session.
+    /// Any connected agent in the region.
     #[must_use]
     pub fn connected_agent(&self, region: &Region) -> Option<&AgentView> {
         self.agents
@@ -554,12 +548,12 @@ impl Directory {
 
     /// The own and shared regions with a connected agent, or one that is only restarting.
     pub(crate) fn regions_with_agents(&self, now: Time) -> BTreeSet<Region> {
-        let good = self
+        let active = self
             .agents
             .values()
             .filter(|a| a.record.revoked_at.is_none());
-        let here = good.filter(|a| a.session.is_some() || now.since(a.since) < LOST_AFTER);
-        let mut regions: BTreeSet<Region> = here.map(|a| a.record.region.clone()).collect();
+        let present = active.filter(|a| a.session.is_some() || now.since(a.since) < LOST_AFTER);
+        let mut regions: BTreeSet<Region> = present.map(|a| a.record.region.clone()).collect();
         if let Some(default) = &self.shared_agents {
             let theirs = default.read().regions_with_agents(now).into_iter();
             regions.extend(theirs.filter(|region| self.is_shared(region)));
@@ -567,10 +561,10 @@ impl Directory {
         regions
     }
 
-    /// An agent of this region with a session that can make such a check; else why there is none.
+    /// A connected agent in the region that can run this check.
     ///
     /// # Errors
-    /// No agent is connected, or all that are lack a capability.
+    /// No agent is connected, or all connected agents lack a required capability.
     pub fn agent_for(&self, region: &Region, kind: &Kind) -> Result<&AgentView, Reason> {
         self.capable_agent(region, |has| kind.lacks(has))
     }
@@ -589,7 +583,7 @@ impl Directory {
         for agent in connected {
             match missing(&agent.record.capabilities) {
                 None => return Ok(agent),
-                Some(word) => lacking = Some(word),
+                Some(capability) => lacking = Some(capability),
             }
         }
         Err(match lacking {
@@ -597,7 +591,7 @@ impl Directory {
                 ReasonCode::RegionLost,
                 "no agent is connected in this region",
             ),
-            Some(word) => Reason::new(ReasonCode::AgentCapability, monitor::lacking(word)),
+            Some(capability) => Reason::new(ReasonCode::AgentCapability, monitor::lacking(capability)),
         })
     }
 
@@ -605,7 +599,7 @@ impl Directory {
         &mut self.agents
     }
 
-    /// The good agent token with this digest.
+    /// The valid agent token with this digest.
     #[must_use]
     pub fn agent_token(&self, digest: &[u8; 32], now: Time) -> Option<&AgentTokenRecord> {
         self.agent_tokens
@@ -613,7 +607,6 @@ impl Directory {
             .filter(|token| token.is_good(now))
     }
 
-    /// An agent token by id.
     #[must_use]
     pub fn agent_token_by_id(&self, id: TokenId) -> Option<&AgentTokenRecord> {
         self.agent_tokens.values().find(|t| t.id == id)
@@ -632,7 +625,7 @@ impl Directory {
         self.agent_tokens.insert(token.digest, token);
     }
 
-    /// The good API token with this digest.
+    /// The valid API token with this digest.
     #[must_use]
     pub fn api_token(&self, digest: &[u8; 32], now: Time) -> Option<&ApiTokenRecord> {
         self.api_tokens
@@ -653,8 +646,8 @@ impl Directory {
         self.api_tokens.insert(token.digest, token);
     }
 
-    /// Says in the evidence of an incident's last transition why no agent of a region checks the
-    /// monitor: the core knows only that none does.
+    /// Adds to the evidence of an incident's last transition why a region does not check the
+    /// monitor. The decision logic knows only that the region abstains.
     pub(crate) fn complete_evidence(&self, monitor: &Monitor, incident: &mut Incident) {
         let last = incident.transitions.last_mut();
         let evidence = last.and_then(|last| last.evidence.as_mut());
@@ -670,7 +663,7 @@ impl Directory {
         }
     }
 
-    /// `agents` are those of the region that have the monitor.
+    /// `agents` are the region's agents to which the monitor is assigned.
     fn why_unchecked(
         &self,
         monitor: &Monitor,
@@ -692,7 +685,7 @@ impl Directory {
         Some(unjudged::refusal(reject))
     }
 
-    /// Says in views why a region has no vote where its agents cannot check the monitor.
+    /// Adds the reason to each region that has no vote because its agents cannot check the monitor.
     pub(crate) fn explain(&self, views: &mut HashMap<MonitorId, View>) {
         self.note_rejects(views);
         if let Some(default) = &self.shared_agents {
@@ -705,8 +698,8 @@ impl Directory {
             else {
                 continue;
             };
-            let silent = view.regions.iter_mut();
-            for region in silent.filter(|region| region.standing == Standing::Abstaining) {
+            let regions = view.regions.iter_mut();
+            for region in regions.filter(|region| region.standing == Standing::Abstaining) {
                 let public_only = self.is_public_only(&region.region);
                 let missing = |has: &[String]| spec.missing_capability(public_only, has);
                 let why = |owner: &Self| owner.capable_agent(&region.region, missing).err();
@@ -744,7 +737,6 @@ impl RouteNames for Directory {
 }
 
 impl AgentView {
-    /// How it stands.
     #[must_use]
     pub const fn state(&self) -> AgentState {
         match (self.record.revoked_at, self.session) {
@@ -754,7 +746,7 @@ impl AgentView {
         }
     }
 
-    /// An agent without a session since then.
+    /// An agent that has been disconnected since `since`.
     #[must_use]
     pub fn lost(record: AgentRecord, since: Time) -> Self {
         Self {
@@ -770,8 +762,8 @@ impl AgentView {
     }
 }
 
-/// Several agents may be meant: says which, so that one can be picked.
-fn ambiguous_agent(several: &[&AgentView], share: &str, reference: &str) -> CommandError {
+/// The error for a reference that matches several agents. Lists the candidates.
+fn ambiguous_agent(several: &[&AgentView], criterion: &str, reference: &str) -> CommandError {
     let mut sorted = several.to_vec();
     sorted.sort_by_key(|a| (&a.record.region, a.record.id));
     let shown = sorted.iter().take(AGENTS_NAMED_MAX);
@@ -784,7 +776,7 @@ fn ambiguous_agent(several: &[&AgentView], share: &str, reference: &str) -> Comm
     };
     CommandError::Refused {
         message: format!(
-            "{} agents {share} `{reference}`: {}{more}",
+            "{} agents {criterion} `{reference}`: {}{more}",
             several.len(),
             shown.join(", ")
         ),
@@ -805,18 +797,17 @@ fn by_reference<'a, I: std::str::FromStr, T>(
     by_name(&Name::parse(reference).ok()?)
 }
 
-/// The directory behind a lock that is held for look-ups only.
+/// A shared directory. Hold its lock only for lookups.
 #[derive(Clone, Debug, Default)]
 pub struct SharedDirectory(Arc<RwLock<Directory>>);
 
 impl SharedDirectory {
-    /// Shares a directory.
     #[must_use]
     pub fn new(directory: Directory) -> Self {
         Self(Arc::new(RwLock::new(directory)))
     }
 
-    /// To look things up.
+    /// Acquires the read lock.
     pub fn read(&self) -> RwLockReadGuard<'_, Directory> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }

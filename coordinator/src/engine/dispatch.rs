@@ -1,8 +1,8 @@
-//! The table of live sessions: where `CheckNow`, deltas and closings leave for agents.
+//! The table of live sessions, which routes check requests, deltas and close messages to agents.
 //!
-//! Shared by the fleet owner and the shard owners under a lock that is held for a look-up and a
-//! non-blocking send. A `CheckNow` does not go through the fleet owner's mailbox: it would wait
-//! there behind a commit, and the alert with it.
+//! The fleet owner and the shard owners share it under a lock, held only for a lookup and a
+//! non-blocking send. `CheckNow` bypasses the fleet owner's mailbox, where a commit would delay it
+//! and thus the alert.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -16,20 +16,20 @@ use vigilmon_common::id::{AgentId, MonitorId, SessionId};
 use vigilmon_common::session::assignment::Delta;
 use vigilmon_common::session::messages::{CheckNow, Leave, Target};
 
-/// Messages that may wait for one session's writer. A session that lets more wait is closed: a
-/// delta must not be lost silently, and a reconnect brings a snapshot.
+/// The capacity of a session's outgoing queue. If a delta does not fit, the session is closed, so
+/// that the agent reconnects and gets a snapshot.
 pub const SESSION_QUEUE: usize = 1024;
 
-/// What the engine wants said to an agent.
+/// A message from the engine to an agent.
 #[derive(Clone, Debug)]
 pub enum ToAgent {
-    /// A change of its assignment.
+    /// An assignment change.
     Delta(Delta),
-    /// Checks outside the slots.
+    /// A request for on-demand checks.
     CheckNow(CheckNow),
-    /// Its vote summary once more, of these monitors.
+    /// A request to resend the vote summary for these monitors.
     AskSummary(Vec<MonitorId>),
-    /// The session is over, and why.
+    /// Closes the session with this reason.
     Close(Leave),
 }
 
@@ -39,10 +39,10 @@ struct Live {
     sender: mpsc::Sender<ToAgent>,
 }
 
-/// See the module.
+/// Sends messages to connected agents.
 pub(crate) struct Dispatch {
     table: Mutex<Table>,
-    /// `CheckNow` that found no session or a full queue.
+    /// The number of `CheckNow` requests dropped because of a missing session or a full queue.
     undelivered: AtomicU64,
 }
 
@@ -60,7 +60,7 @@ impl Dispatch {
         }
     }
 
-    /// Enters a session; the former one of the agent is told to close.
+    /// Registers a session and closes the agent's previous one.
     pub(crate) fn enter(
         &self,
         agent: AgentId,
@@ -81,7 +81,7 @@ impl Dispatch {
         }
     }
 
-    /// Takes a session out, unless a newer one took its place. Says whether it was the live one.
+    /// Unregisters a session unless it was replaced. Returns whether it was the live session.
     pub(crate) fn leave(&self, agent: AgentId, session: SessionId) -> bool {
         let mut table = self.lock();
         let is_live = table
@@ -104,9 +104,9 @@ impl Dispatch {
     }
 
     /// Closes an agent's session.
-    pub(crate) fn close(&self, agent: AgentId, why: Leave) {
+    pub(crate) fn close(&self, agent: AgentId, reason: Leave) {
         if let Some(live) = self.lock().live.remove(&agent) {
-            let _ = live.sender.try_send(ToAgent::Close(why));
+            let _ = live.sender.try_send(ToAgent::Close(reason));
         }
     }
 
@@ -116,13 +116,14 @@ impl Dispatch {
     }
 
     /// Closes every session.
-    pub(crate) fn close_all(&self, why: Leave) {
+    pub(crate) fn close_all(&self, reason: Leave) {
         for (_, live) in self.lock().live.drain() {
-            let _ = live.sender.try_send(ToAgent::Close(why));
+            let _ = live.sender.try_send(ToAgent::Close(reason));
         }
     }
 
-    /// Sends a delta. A session whose queue is full is closed; it will ask for a snapshot.
+    /// Sends a delta. If the queue is full, closes the session, after which the agent gets a
+    /// snapshot.
     pub(crate) fn delta(&self, agent: AgentId, delta: Delta) {
         let mut table = self.lock();
         let Some(live) = table.live.get_mut(&agent) else {
@@ -134,14 +135,14 @@ impl Dispatch {
         }
     }
 
-    /// Asks for a summary of some monitors.
+    /// Requests a vote summary for these monitors.
     pub(crate) fn ask_summary(&self, agent: AgentId, monitors: Vec<MonitorId>) {
         if let Some(live) = self.lock().live.get(&agent) {
             let _ = live.sender.try_send(ToAgent::AskSummary(monitors));
         }
     }
 
-    /// Requests the checks of a round, if the budgets for `host` allow them. Checks without a host
+    /// Requests confirmation checks, if the budgets for `host` allow them. Checks without a host
     /// are exempt from the budgets. `now` is monotonic.
     pub(crate) fn check_now(
         &self,
@@ -161,7 +162,7 @@ impl Dispatch {
         let Some(live) = table.live.get(&wanted.agent) else {
             return;
         };
-        let asked = CheckNow {
+        let request = CheckNow {
             nonce: wanted.nonce,
             count: wanted.count,
             spacing: wanted.spacing,
@@ -174,22 +175,22 @@ impl Dispatch {
             answer: false,
         };
         // Leave room for deltas, which close the session if the queue is full.
-        let is_crowded = live.sender.capacity() < live.sender.max_capacity() / 16;
-        if is_crowded || live.sender.try_send(ToAgent::CheckNow(asked)).is_err() {
+        let is_nearly_full = live.sender.capacity() < live.sender.max_capacity() / 16;
+        if is_nearly_full || live.sender.try_send(ToAgent::CheckNow(request)).is_err() {
             self.undelivered.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Asks an agent for a check that somebody waits for. Says whether it could be asked.
-    pub(crate) fn ask(&self, agent: AgentId, asked: CheckNow) -> bool {
+    /// Requests an on-demand check for a waiting caller. Returns whether the request was queued.
+    pub(crate) fn ask(&self, agent: AgentId, request: CheckNow) -> bool {
         let table = self.lock();
         let Some(live) = table.live.get(&agent) else {
             return false;
         };
-        live.sender.try_send(ToAgent::CheckNow(asked)).is_ok()
+        live.sender.try_send(ToAgent::CheckNow(request)).is_ok()
     }
 
-    /// `CheckNow` that the budgets refused, and those that found no session or a full queue.
+    /// The numbers of `CheckNow` requests that exceeded a budget, and that could not be queued.
     #[must_use]
     pub(crate) fn refused(&self) -> (u64, u64) {
         (
@@ -199,7 +200,7 @@ impl Dispatch {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Table> {
-        // A panic under this lock leaves a table that is still whole: each entry is set at once.
+        // Each update is atomic, so a poisoned table is still consistent.
         self.table
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)

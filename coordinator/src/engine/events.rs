@@ -1,10 +1,11 @@
-//! Events: what watchers are told of each transition and warning, in the order of commits.
+//! The event stream, which delivers transitions and warnings to watchers in commit order.
 //!
-//! An event is committed with what it tells, so a crash loses none; its cursor is the commit's
-//! number and its place in it. Several owners commit side by side and may publish out of order: an
-//! event is shown only once everything committed before it has been published, so a watcher that
-//! goes on behind a cursor misses nothing. The newest events are kept here; watchers that are
-//! further behind read the stores. A watcher pulls: a slow one holds up nobody and needs no queue.
+//! An event is committed with the change that it describes, so a crash loses none. Its cursor is
+//! the commit number and its index in that commit. Owners commit concurrently and may publish out
+//! of order, so an event becomes visible only once all earlier commits are published. A watcher
+//! that resumes from a cursor therefore misses nothing.
+//!
+//! Watchers pull events, so a slow watcher blocks nothing and needs no queue.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -16,16 +17,16 @@ use vigilmon_common::notify::body::Body;
 
 use crate::store::{Change, CommitNo, EventRecord, HistoryRecord, PendingId, StoreError, Stores};
 
-/// Events that are kept here; watchers that are further behind read the stores.
+/// The number of events kept in memory. Watchers that lag further read from the stores.
 const RECENT_MAX: usize = 4096;
-/// Events that a watcher is given at once.
+/// Maximum number of events per read.
 const GIVEN_MAX: usize = 256;
-/// Watchers at once.
+/// Maximum number of concurrent watchers.
 const WATCHERS_MAX: usize = 256;
 /// How many of them are reserved for `default`.
 const WATCHERS_RESERVED: usize = 32;
 
-/// What watchers are told, to be committed with what it tells.
+/// The store change for an event. Commit it with the change that the event describes.
 pub(crate) fn change(project: ProjectId, body: Body) -> Change {
     Change::Record(HistoryRecord::Event(EventRecord {
         cursor: PendingId::START,
@@ -39,24 +40,24 @@ pub(crate) fn change(project: ProjectId, body: Body) -> Change {
 #[derive(Debug)]
 struct Recent {
     events: BTreeMap<PendingId, EventRecord>,
-    /// All events behind this one are among them.
+    /// `events` contains every event after this cursor.
     since: PendingId,
-    /// The newest commit that brought events.
+    /// The newest commit with events.
     newest: CommitNo,
-    /// For each commit under way: one that is certainly below it.
+    /// For each in-flight commit, a commit number known to be below it.
     floors: BTreeMap<u64, CommitNo>,
     next: u64,
 }
 
 impl Recent {
-    /// Up to here everything has been published.
+    /// The cursor up to which all events are published.
     fn shown(&self) -> PendingId {
         let floor = self.floors.values().copied().min();
         PendingId::end_of(floor.unwrap_or(self.newest).min(self.newest))
     }
 }
 
-/// See the module.
+/// Publishes committed events to watchers.
 #[derive(Clone, Debug)]
 pub(crate) struct Events {
     recent: Arc<Mutex<Recent>>,
@@ -64,8 +65,8 @@ pub(crate) struct Events {
     watchers: Arc<Semaphore>,
 }
 
-/// A commit under way that brings events. One that is dropped unfinished holds back what follows:
-/// the store failed, and the process ends.
+/// The events of an in-flight commit. Dropping this without `committed` blocks all later events,
+/// which happens only when a store failure ends the process.
 pub(crate) struct Underway {
     of: Events,
     number: u64,
@@ -73,7 +74,7 @@ pub(crate) struct Underway {
 }
 
 impl Events {
-    /// Goes on behind the newest commit of the state.
+    /// Starts after the state store's newest commit.
     pub(crate) fn new(newest: CommitNo) -> Self {
         let recent = Recent {
             events: BTreeMap::new(),
@@ -89,7 +90,7 @@ impl Events {
         }
     }
 
-    /// These changes are about to be committed; `None` where they bring no event.
+    /// Registers changes that are about to be committed. `None` if they contain no event.
     pub(crate) fn begin(&self, changes: &[Change]) -> Option<Underway> {
         let mut events = Vec::new();
         for (place, change) in (0..).zip(changes) {
@@ -114,22 +115,23 @@ impl Events {
         })
     }
 
-    /// The place behind everything that was published.
+    /// The cursor after all published events.
     pub(crate) fn now(&self) -> PendingId {
         self.lock().shown()
     }
 
-    /// Events behind a cursor, oldest first; `Err` names the place from which they are here.
+    /// The events after `cursor`, oldest first. If it is too old, `Err` has the cursor at which the
+    /// in-memory events start.
     fn after(&self, cursor: PendingId) -> Result<Vec<EventRecord>, PendingId> {
         let recent = self.lock();
         if cursor < recent.since {
             return Err(recent.since);
         }
-        let shown = recent.shown();
-        if cursor >= shown {
+        let published = recent.shown();
+        if cursor >= published {
             return Ok(Vec::new());
         }
-        let later = (Bound::Excluded(cursor), Bound::Included(shown));
+        let later = (Bound::Excluded(cursor), Bound::Included(published));
         let later = recent.events.range(later);
         Ok(later.take(GIVEN_MAX).map(|(_, e)| e.clone()).collect())
     }
@@ -140,7 +142,7 @@ impl Events {
 }
 
 impl Underway {
-    /// It got this number.
+    /// Publishes the events under their commit number.
     pub(crate) fn committed(self, commit: CommitNo) {
         let mut recent = self.of.lock();
         recent.floors.remove(&self.number);
@@ -159,22 +161,22 @@ impl Underway {
     }
 }
 
-/// Why nobody can watch from there.
+/// The reason that an event stream cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
-    /// What came behind the cursor was dropped since.
+    /// Events after the cursor have expired.
     #[error("the events after this cursor are no longer retained")]
     TooOld {
-        /// From here on all are.
+        /// All events after this cursor are retained.
         oldest: PendingId,
     },
-    /// No event has it yet.
+    /// The cursor is ahead of the newest event.
     #[error("no event has this cursor")]
     Unknown {
-        /// The newest one.
+        /// The newest valid cursor.
         newest: PendingId,
     },
-    /// There are as many watchers as may be.
+    /// The watcher limit is reached.
     #[error("the limit of {WATCHERS_MAX} event streams has been reached")]
     TooMany,
     /// A store failed.
@@ -193,7 +195,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Watches from behind a cursor on; `None`: from now on.
+    /// Starts after `cursor`, or with the next event if `None`.
     pub(crate) async fn from(
         events: &Events,
         stores: &Stores,
@@ -222,16 +224,16 @@ impl Watcher {
         Ok(watcher)
     }
 
-    /// Behind which event it stands.
+    /// The cursor of the last event read.
     #[must_use]
     pub const fn cursor(&self) -> PendingId {
         self.cursor
     }
 
-    /// The next events, as soon as there are any. Safe to drop while it waits.
+    /// Waits for the next events. Cancel-safe.
     ///
     /// # Errors
-    /// A store failed, or the watcher was so slow that events behind it are no longer kept.
+    /// A store failed, or unread events have expired.
     pub async fn next(&mut self) -> Result<Vec<EventRecord>, WatchError> {
         loop {
             self.changed.mark_unchanged();
@@ -255,7 +257,7 @@ impl Watcher {
                 }
                 return Ok(found);
             }
-            // An error says that the engine is gone: nothing comes any more.
+            // An error means that the engine has stopped, so no more events follow.
             if self.changed.changed().await.is_err() {
                 std::future::pending::<()>().await;
             }

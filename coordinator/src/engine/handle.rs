@@ -1,4 +1,5 @@
-//! What doors call. Each method validates nothing twice: it hands over and waits for the answer.
+//! The engine's interface for the API layer. Commands are sent to the owner task, which validates
+//! them and replies.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -68,37 +69,36 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// What exists.
+    /// The project's resources.
     #[must_use]
     pub const fn directory(&self) -> &SharedDirectory {
         &self.directory
     }
 
-    /// The stores, to read results, closed incidents, deliveries and audit from.
+    /// The stores, for reading results, closed incidents, deliveries and the audit log.
     #[must_use]
     pub const fn stores(&self) -> &Stores {
         &self.context.stores
     }
 
-    /// The clock by which everything is decided.
+    /// The clock that all decisions use.
     #[must_use]
     pub fn clock(&self) -> &vigilmon_runtime::clock::SharedClock {
         &self.context.clock
     }
 
-    /// The metrics.
     #[must_use]
     pub fn metrics(&self) -> &Arc<crate::metrics::Metrics> {
         &self.context.metrics
     }
 
-    /// How each monitor stands: what lists sort and count by.
+    /// The cached status of each monitor, for sorting and counting in lists.
     #[must_use]
     pub fn statuses(&self) -> &super::statuses::MonitorStatuses {
         &self.project.statuses
     }
 
-    /// A number that grows whenever a page may show something new.
+    /// A counter that increases whenever the dashboard may need a refresh.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.project.changed.subscribe()
@@ -106,13 +106,13 @@ impl Handle {
 
     // ---- tokens
 
-    /// The good API token that this text is.
+    /// The valid API token with this secret.
     #[must_use]
-    pub fn api_token(&self, text: &str) -> Option<ApiTokenRecord> {
-        self.api_token_of(&crate::token::digest(text))
+    pub fn api_token(&self, secret: &str) -> Option<ApiTokenRecord> {
+        self.api_token_of(&crate::token::digest(secret))
     }
 
-    /// The good API token with this digest.
+    /// The valid API token with this digest.
     #[must_use]
     pub fn api_token_of(&self, digest: &[u8; 32]) -> Option<ApiTokenRecord> {
         let now = self.context.clock.now();
@@ -120,11 +120,11 @@ impl Handle {
         project.directory.read().api_token(digest, now).cloned()
     }
 
-    /// The good agent token that this text is.
+    /// The valid agent token with this secret.
     #[must_use]
-    pub fn agent_token(&self, text: &str) -> Option<AgentTokenRecord> {
+    pub fn agent_token(&self, secret: &str) -> Option<AgentTokenRecord> {
         let now = self.context.clock.now();
-        let (project, digest) = self.secret_owner(text);
+        let (project, digest) = self.secret_owner(secret);
         project.directory.read().agent_token(&digest, now).cloned()
     }
 
@@ -133,7 +133,7 @@ impl Handle {
     /// Saves a new monitor.
     ///
     /// # Errors
-    /// The draft breaks rules, or its name is taken.
+    /// The draft is invalid, or its name is taken.
     pub async fn create_monitor(
         &self,
         by: Actor,
@@ -155,11 +155,10 @@ impl Handle {
         .await
     }
 
-    /// Changes a monitor to what `edit` makes of it. With an `etag` only if nobody saved it
-    /// meanwhile.
+    /// Replaces a monitor's settings with the draft that `edit` returns.
     ///
     /// # Errors
-    /// There is no such monitor, the result breaks rules, or somebody was faster.
+    /// The monitor does not exist, the draft is invalid, or `etag` is set and stale.
     pub async fn update_monitor(
         &self,
         by: Actor,
@@ -192,10 +191,10 @@ impl Handle {
         .await
     }
 
-    /// Pauses a monitor or resumes it; doing it twice is harmless.
+    /// Pauses or resumes a monitor. Idempotent.
     ///
     /// # Errors
-    /// There is no such monitor.
+    /// The monitor does not exist.
     pub async fn pause_monitor(
         &self,
         by: Actor,
@@ -207,10 +206,10 @@ impl Handle {
             .await
     }
 
-    /// Removes a monitor; what is open closes.
+    /// Removes a monitor and resolves its open incident.
     ///
     /// # Errors
-    /// There is no such monitor, or somebody changed it meanwhile.
+    /// The monitor does not exist, or `etag` is set and stale.
     pub async fn remove_monitor(
         &self,
         by: Actor,
@@ -224,10 +223,10 @@ impl Handle {
         .await
     }
 
-    /// A monitor by id or name.
+    /// A monitor by ID or name.
     ///
     /// # Errors
-    /// There is none.
+    /// The monitor does not exist.
     pub fn monitor(&self, reference: &str) -> Result<Arc<Monitor>, CommandError> {
         self.directory
             .read()
@@ -236,18 +235,18 @@ impl Handle {
             .ok_or_else(|| not_found(Object::Monitor, reference))
     }
 
-    /// How some monitors stand, or all.
+    /// The current state of these monitors, or of all if `None`.
     ///
     /// # Errors
     /// The engine is stopping.
     pub async fn views(
         &self,
-        of: Option<&[MonitorId]>,
+        filter: Option<&[MonitorId]>,
     ) -> Result<HashMap<MonitorId, View>, CommandError> {
         let own: Vec<MonitorId> = {
             let directory = self.directory.read();
             let is_own = |id: &MonitorId| directory.monitor_by_id(*id).is_some();
-            match of {
+            match filter {
                 Some(ids) => ids.iter().copied().filter(is_own).collect(),
                 None => directory.monitors().map(|monitor| monitor.id).collect(),
             }
@@ -255,10 +254,10 @@ impl Handle {
         views(&self.owners, &self.directory, Some(&own)).await
     }
 
-    /// How one monitor stands.
+    /// The current state of a monitor.
     ///
     /// # Errors
-    /// The engine is stopping, or the monitor is gone.
+    /// The engine is stopping, or the monitor was removed.
     pub async fn view(&self, monitor: MonitorId) -> Result<View, CommandError> {
         let mut views = self.views(Some(&[monitor])).await?;
         views
@@ -268,7 +267,7 @@ impl Handle {
 
     // ---- incidents
 
-    /// Somebody takes an incident.
+    /// Acknowledges an incident.
     ///
     /// # Errors
     /// There is no such open incident.
@@ -281,10 +280,10 @@ impl Handle {
         self.action(by, id, ActionKind::Acknowledge(note)).await
     }
 
-    /// Somebody closes an incident; while it is still down only with `force`.
+    /// Resolves an incident manually.
     ///
     /// # Errors
-    /// There is no such open incident, or it is still down.
+    /// There is no such open incident, or the outage is ongoing and `force` is not set.
     pub async fn resolve(
         &self,
         by: Actor,
@@ -294,7 +293,7 @@ impl Handle {
         self.action(by, id, ActionKind::Resolve { force }).await
     }
 
-    /// Somebody says something about an incident.
+    /// Adds a comment to an incident.
     ///
     /// # Errors
     /// There is no such open incident.
@@ -307,16 +306,16 @@ impl Handle {
         self.action(by, id, ActionKind::Comment(note)).await
     }
 
-    /// An incident by id, open or closed lately.
+    /// An open or recently resolved incident.
     ///
     /// # Errors
-    /// There is none.
+    /// The incident does not exist or has been archived.
     pub fn incident(&self, id: IncidentId) -> Result<Arc<Incident>, CommandError> {
         let found = self.project.incidents.get(id);
         found.ok_or_else(|| not_found(Object::Incident, &id.to_string()))
     }
 
-    /// Incidents, open and closed lately, newest first.
+    /// Open and recently resolved incidents, newest first.
     #[must_use]
     pub fn incidents(&self, only_open: bool) -> Vec<Arc<Incident>> {
         match only_open {
@@ -329,7 +328,7 @@ impl Handle {
         &self,
         by: Actor,
         id: IncidentId,
-        what: ActionKind,
+        kind: ActionKind,
     ) -> Result<Incident, CommandError> {
         let incident = self.incident(id)?;
         if !incident.is_open() {
@@ -340,12 +339,12 @@ impl Handle {
         }
         match &incident.subject {
             Subject::Monitor(facts) => {
-                let (reply, answer) = oneshot::channel();
+                let (reply, response) = oneshot::channel();
                 let action = OperatorAction {
                     monitor: facts.id,
                     incident: id,
                     by,
-                    what,
+                    what: kind,
                     reply,
                 };
                 if facts.is_heartbeat() {
@@ -357,32 +356,32 @@ impl Handle {
                 } else {
                     send(self.owner(facts.id), ShardMessage::OperatorAction(action)).await?;
                 }
-                answer.await.map_err(|_| CommandError::stopping())?
+                response.await.map_err(|_| CommandError::stopping())?
             }
             Subject::System(_) => {
                 self.fleet(move |fleet| {
-                    Box::pin(async move { fleet.system_action(by, id, what).await })
+                    Box::pin(async move { fleet.system_action(by, id, kind).await })
                 })
                 .await
             }
         }
     }
 
-    // ---- inside
+    // ---- internals
 
     pub(crate) fn owner(&self, monitor: MonitorId) -> &mpsc::Sender<ShardMessage> {
         &self.owners[owner_of(monitor, self.owners.len())]
     }
 
-    /// Has the fleet owner carry something out, and waits for its answer.
+    /// Runs a command on the fleet owner and waits for its result.
     async fn fleet<T: Send + 'static>(
         &self,
         run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
         + Send
         + 'static,
     ) -> Result<T, CommandError> {
-        let (command, answer) = fleet::command(&self.project, run);
+        let (command, response) = fleet::command(&self.project, run);
         send(&self.fleet, command).await?;
-        answer.await.map_err(|_| CommandError::stopping())?
+        response.await.map_err(|_| CommandError::stopping())?
     }
 }

@@ -1,5 +1,5 @@
-//! Incidents as last committed: the open ones and those closed lately. Owners put them here after
-//! each commit; doors read them. The reason of an open incident can be newer than its last commit.
+//! The in-memory cache of open and recently resolved incidents. Owners update it after each commit,
+//! and the API layer reads it. The reason of an open incident can be newer than its last commit.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -10,7 +10,7 @@ use vigilmon_common::incident::Incident;
 
 use super::IncidentPlace;
 
-/// See the module.
+/// One project's cached incidents.
 #[derive(Clone, Debug, Default)]
 pub struct SharedIncidents(Arc<RwLock<Tables>>);
 
@@ -32,7 +32,7 @@ impl Tables {
 }
 
 impl SharedIncidents {
-    /// Those that the store holds.
+    /// Builds the cache from the stored incidents.
     #[must_use]
     pub fn load(incidents: &BTreeMap<IncidentId, Incident>) -> Self {
         let shared = Self::default();
@@ -40,19 +40,18 @@ impl SharedIncidents {
         shared
     }
 
-    /// One by id.
     #[must_use]
     pub fn get(&self, id: IncidentId) -> Option<Arc<Incident>> {
         self.read().by_id.get(&id).cloned()
     }
 
-    /// All, newest first.
+    /// All cached incidents, newest first.
     #[must_use]
     pub fn all(&self) -> Vec<Arc<Incident>> {
         self.read().all.values().rev().cloned().collect()
     }
 
-    /// The open ones, newest first.
+    /// The open incidents, newest first.
     pub(crate) fn open(&self) -> Vec<Arc<Incident>> {
         self.read().open.values().rev().cloned().collect()
     }

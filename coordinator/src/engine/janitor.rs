@@ -1,9 +1,9 @@
-//! Housekeeping on a timer: records move to the history, results are sorted and summarised, old days are
-//! dropped, incidents that closed long ago leave the state.
+//! Periodic housekeeping: moves records to the history, compacts and summarizes results, applies
+//! retention, and archives old resolved incidents.
 //!
-//! Summarising is the one long work: after an hour of ten thousand monitors there are millions of results
-//! to read, after an upgrade a week of them. It goes in small steps with pauses, so that it never keeps
-//! a processor from what is urgent, and the timer goes on in between.
+//! Only summarizing is slow: an hour of ten thousand monitors has millions of results, and an
+//! upgrade leaves a week of them. It runs in small steps with pauses, so that it delays neither
+//! urgent work nor the sweeps.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -21,16 +21,15 @@ use super::maintenance;
 use super::projects::ProjectState;
 use crate::store::{Change, HistoryRecord};
 
-/// How often records move and what is old is dropped.
 const EVERY: Duration = Duration::from_secs(60);
-/// Results are sorted at every such sweep. Each time makes a block for each monitor and agent: of one that
-/// checks every half minute it has ten results then, and costs a fraction of ten blocks.
+/// Sweeps between two compactions. Each creates a block per monitor and agent. At a 30 s check
+/// interval that block has ten results, and costs a fraction of ten separate blocks.
 const SEAL_AT: u64 = 5;
 /// Sweeps between two runs of log retention, which takes one query per project and channel.
 const EXPIRE_AT: u64 = 60;
 /// Sweeps between two scans of all assignment spans.
 const SPANS_AT: u64 = 6 * 60;
-/// Pause between two steps of summarising; a step takes less.
+/// The pause between summarizing steps, which is longer than a step.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long raw results are kept.
 pub(crate) const RAW_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -94,10 +93,10 @@ async fn retention_clock(context: &EngineContext) -> anyhow::Result<RetentionClo
 }
 
 /// Retention periods are measured from `trusted`, which lags behind the clock after a jump.
-async fn sweep(context: &EngineContext, seals: bool, trusted: Time) -> anyhow::Result<()> {
+async fn sweep(context: &EngineContext, compacts: bool, trusted: Time) -> anyhow::Result<()> {
     let history = &context.stores.history;
     context.stores.settle().await?;
-    if seals {
+    if compacts {
         history
             .seal(context.applied.stored(), context.clock.now())
             .await?;

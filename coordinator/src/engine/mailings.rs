@@ -1,6 +1,7 @@
-//! The mailings of all status pages that have subscriptions enabled, and whose turn it is.
+//! Holds the mailings of all status pages with subscriptions, and schedules the pages round-robin.
 //!
-//! Only the fleet owner changes what is stored, so a commit cannot race with the removal of a page.
+//! Only the fleet owner changes the stored state, so a commit cannot race with the removal of a
+//! page.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,7 +29,7 @@ pub(crate) struct SubscriberEmail {
 }
 
 impl SubscriberEmail {
-    /// What the email calls the page. A confirmation goes to any address that is entered, so it must
+    /// The page's name in the email. A confirmation goes to any address that is entered, so it must
     /// not carry free text from an untrusted project.
     pub(crate) fn title(&self) -> &str {
         let page = &self.page.page;
@@ -39,7 +40,7 @@ impl SubscriberEmail {
     }
 }
 
-/// What became of a [`SubscriberEmail`].
+/// The result of sending a [`SubscriberEmail`].
 pub(crate) enum EmailResult {
     /// The SMTP server's response, with its error message unless the email was sent.
     Answered(Outcome, String),

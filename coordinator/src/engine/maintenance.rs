@@ -89,21 +89,21 @@ impl ProjectState {
     }
 
     /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
-    pub(crate) fn standing(&self, of: &[MonitorId], now: Time) -> Vec<Option<Standing>> {
+    pub(crate) fn standing(&self, ids: &[MonitorId], now: Time) -> Vec<Option<Standing>> {
         let measured: Vec<Option<Standing>> = {
             let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
             let standing = |id: &MonitorId| {
                 let monitor = monitors.get(id).map(of_monitor);
                 monitor.or_else(|| heartbeats.get(id).map(of_heartbeat))
             };
-            of.iter().map(standing).collect()
+            ids.iter().map(standing).collect()
         };
         let failing = measured.iter().flatten().filter(|it| it.is_failing());
         let Some(from) = failing.map(|it| it.since.min(now)).min() else {
             return measured;
         };
         self.with_maintenance(from, now, |maintenance| {
-            let all = of.iter().zip(measured);
+            let all = ids.iter().zip(measured);
             all.map(|(id, standing)| Some(standing?.with_maintenance(&maintenance(*id), now)))
                 .collect()
         })
@@ -121,9 +121,9 @@ impl ProjectState {
     }
 
     /// See [`MaintenanceLog::announcements`].
-    pub(super) fn announcements(&self, of: &[MonitorId], now: Time) -> Vec<(Time, Announcement)> {
+    pub(super) fn announcements(&self, ids: &[MonitorId], now: Time) -> Vec<(Time, Announcement)> {
         let (directory, log) = (self.directory.read(), self.maintenance.read());
-        let entries: Vec<_> = of.iter().filter_map(|id| target(&directory, *id)).collect();
+        let entries: Vec<_> = ids.iter().filter_map(|id| target(&directory, *id)).collect();
         log.announcements(&entries, now)
     }
 

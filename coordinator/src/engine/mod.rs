@@ -1,12 +1,14 @@
-//! The engine: owners of state, one order of commits, and the handle through which doors ask.
+//! The engine: the single-writer tasks (owners) that hold all state, their commit order, and the
+//! handle through which the API layer reaches them.
 //!
 //! ```text
-//! doors ──► Handle ──► fleet owner ──► what exists, who checks what, system incidents
-//!                 ├──► shard owners ─► votes, rounds, incidents of monitors
-//!                 └──► heartbeat owner ─► pings, deadlines, incidents of heartbeats
+//! API ──► Handle ──► fleet owner ─────► configuration, assignments, system incidents
+//!               ├──► shard owners ────► votes, confirmation rounds, monitor incidents
+//!               └──► heartbeat owner ─► pings, deadlines, heartbeat incidents
 //! ```
 //!
-//! Decisions are `vigilmon_common`'s; here they meet stores, clocks and sessions.
+//! The decision logic is in `vigilmon_common`. This module connects it to stores, clocks and
+//! sessions.
 
 mod accounts;
 mod applied;

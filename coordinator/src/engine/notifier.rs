@@ -1,4 +1,5 @@
-//! Where the engine and the notifier meet: the engine wakes it, and it asks for channels.
+//! Adapters between the engine and the notifier. The engine wakes the notifier, which looks up
+//! channels and reports back failures and due escalation steps.
 
 use async_trait::async_trait;
 use vigilmon_common::id::{ChannelId, IncidentId};
@@ -100,21 +101,21 @@ impl Channels for Handle {
         self.context.rows.next()
     }
 
-    async fn disable(&self, id: ChannelId, why: String) {
-        // Nobody waits for the answer: messages must not wait for the fleet. An error means that
-        // the engine stops; the next attempt meets the same answer.
+    async fn disable(&self, id: ChannelId, reason: String) {
+        // Do not wait for the result, so that the fleet owner cannot delay deliveries. Sending
+        // fails only while the engine is stopping, and the next attempt then disables the channel.
         let project = self.context.projects.owner(&Key::Channel(id));
         let (command, _) = fleet::command(&project, move |fleet| {
-            Box::pin(async move { fleet.disable_channel(id, why).await })
+            Box::pin(async move { fleet.disable_channel(id, reason).await })
         });
         let _ = self.fleet.send(command).await;
     }
 
-    async fn failing(&self, id: ChannelId, how: Option<String>) {
-        // As above; the worker tells it again after the next start.
+    async fn failing(&self, id: ChannelId, error: Option<String>) {
+        // As in `disable`. The worker reports the failure again after the next start.
         let project = self.context.projects.owner(&Key::Channel(id));
         let (command, _) = fleet::command(&project, move |fleet| {
-            Box::pin(async move { fleet.channel_failing(id, how).await })
+            Box::pin(async move { fleet.channel_failing(id, error).await })
         });
         let _ = self.fleet.send(command).await;
     }
@@ -158,7 +159,7 @@ impl Channels for Handle {
             RowSubject::Warning(_) | RowSubject::Test(_) => None,
         };
         let row = Box::new(row);
-        // A refusal means that the engine stops; the step is due again after the next start.
+        // Sending fails only while the engine is stopping. The step is due again after a restart.
         match incident.as_ref().map(|i| &i.subject) {
             Some(Subject::Monitor(facts)) if facts.is_heartbeat() => {
                 let heartbeat = facts.id;
@@ -176,7 +177,7 @@ impl Channels for Handle {
                 });
                 let _ = self.fleet.send(command).await;
             }
-            // Of an incident that the janitor took away nobody decides anything any more.
+            // The janitor has archived the incident, so no owner can evaluate the step.
             None => self.context.notifier.added(vec![silenced::over(*row)]),
         }
     }

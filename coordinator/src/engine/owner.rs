@@ -1,10 +1,13 @@
-//! Shard owners: each owns the votes, rounds and incidents of its monitors, and is the one place
-//! that changes them.
+//! Shard owners. Each is the single writer of its monitors' votes, confirmation rounds and
+//! incidents.
 //!
-//! The order of every group (ARCHITECTURE.md, a check result): results are stored and synced; all go through
-//! [`MonitorState::on`]; `CheckNow` leaves; what must last is committed and synced; then results
-//! are acknowledged, the notifier is woken, pages are told. A storage error ends the process
-//! before anything leaves that is not on the disk.
+//! Each batch is processed in this order (see "A check result" in ARCHITECTURE.md):
+//! 1. Results are stored and synced.
+//! 2. Each input is passed to [`MonitorState::on`], and `CheckNow` requests are sent.
+//! 3. Durable changes are committed and synced.
+//! 4. Results are acknowledged, and the notifier and open pages are woken.
+//!
+//! A storage error ends the process before any uncommitted change is published.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap, HashSet};
@@ -34,15 +37,15 @@ use super::pending_commit::PendingCommit;
 use super::reroutes::Reroutes;
 use crate::store::{Change, RegionResult};
 
-/// Messages that may wait for an owner; senders wait beyond.
+/// Mailbox capacity. Senders wait while it is full.
 pub(crate) const MAILBOX: usize = 4096;
-/// Messages that are applied and committed together.
+/// Maximum number of messages per batch and commit.
 const GROUP_MAX: usize = 256;
-/// The longest sleep: a step of the wall clock is noticed within it.
+/// Limits how long a wall clock change can go unnoticed.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// After a start or an edit, a due notification waits up to this long for new check results.
 const STEPS_WARM_UP: Duration = Duration::from_secs(90);
-/// The stored mark of applied results is at most this old (ARCHITECTURE.md, a check result).
+/// How often the watermark of applied results is stored.
 const MARK_EVERY: Duration = Duration::from_secs(30);
 
 mod dependencies;
@@ -60,14 +63,14 @@ struct Watched {
     monitor: Arc<Monitor>,
     state: MonitorState,
     armed: Option<Time>,
-    /// As it was last put into the cache.
+    /// The latest summary for the status cache.
     summary: StatusSummary,
     readings: Readings,
     history: RecentHistory,
     outvoted: Box<[Outvoted]>,
     allowance: Allowance,
     awaited: Option<Box<holds::AwaitedChecks>>,
-    /// What was stored of it when it was adopted rests on all results that started up to then.
+    /// The state loaded from the store already reflects all results that started up to this time.
     settled: Time,
 }
 
@@ -94,14 +97,14 @@ impl Watched {
     }
 }
 
-/// Owns some shards.
+/// The state of one shard owner task.
 pub(crate) struct Owner {
     context: EngineContext,
     /// Boxed, because up to half of a hash table is empty.
     monitors: HashMap<MonitorId, Box<Watched>>,
     timers: BinaryHeap<Reverse<(Time, MonitorId)>>,
     effects: Vec<Effect>,
-    /// Each with whether it may use its monitor's own allowance.
+    /// Pending check requests, each with whether it may use its monitor's own budget.
     checks: Vec<(MonitorId, CheckNow, bool)>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Monitors whose readings are newer than those in the cache.
@@ -116,8 +119,8 @@ pub(crate) struct Owner {
     unpublished: Vec<(ProjectId, MonitorId)>,
     /// Monitors whose incident has a new reason to publish, whether or not it is committed.
     new_reasons: Vec<MonitorId>,
-    /// When the mark of applied results was last stored. Zero after a start or a clock step, so that it is stored
-    /// at once: results dated by two clocks must not be replayed together.
+    /// When the watermark was last stored. Zero after a start or a clock step, to store it
+    /// immediately: results from both sides of a clock step must not be replayed together.
     marked_at: Time,
     started: Time,
     steps: ClockSteps,
@@ -149,7 +152,7 @@ impl Owner {
         }
     }
 
-    /// Takes a monitor as it was stored.
+    /// Adds a monitor with its stored state.
     pub(crate) fn adopt(&mut self, monitor: Arc<Monitor>, state: MonitorState) {
         if state.incident().is_some() {
             self.unpublished.push((monitor.project, monitor.id));
@@ -177,25 +180,25 @@ impl Owner {
         self.monitors.insert(watched.monitor.id, Box::new(watched));
     }
 
-    /// Serves the mailbox until `stop`, then what still waits in it.
+    /// Processes messages until `stop` is canceled, and then drains the mailbox.
     pub(crate) async fn run(
         mut self,
         mut mailbox: mpsc::Receiver<ShardMessage>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
-        let mut group = Vec::with_capacity(GROUP_MAX);
+        let mut batch = Vec::with_capacity(GROUP_MAX);
         loop {
             let sleep = self.sleep();
             tokio::select! {
                 biased;
-                taken = mailbox.recv_many(&mut group, GROUP_MAX) => if taken == 0 {
+                taken = mailbox.recv_many(&mut batch, GROUP_MAX) => if taken == 0 {
                     return self.mark(true).await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
                 () = self.dependents.ready(self.context.clock.monotonic()) => {}
                 () = tokio::time::sleep(sleep) => {}
             }
-            self.apply(&mut group).await?;
+            self.apply(&mut batch).await?;
         }
     }
 
@@ -209,20 +212,20 @@ impl Owner {
         due.min(recheck.unwrap_or(SLEEP_MAX)).min(SLEEP_MAX)
     }
 
-    async fn apply(&mut self, group: &mut Vec<ShardMessage>) -> anyhow::Result<()> {
-        let watch = self.context.metrics.start_batch();
+    async fn apply(&mut self, batch: &mut Vec<ShardMessage>) -> anyhow::Result<()> {
+        let timer = self.context.metrics.start_batch();
         let mut out = PendingCommit::default();
         let mut results = Vec::new();
         let mut done = Vec::new();
         let now = self.now();
-        for message in group.drain(..) {
+        for message in batch.drain(..) {
             match message {
                 ShardMessage::Results {
-                    results: some,
-                    done: tell,
+                    results: more,
+                    done: ack,
                 } => {
-                    append_or_take(&mut results, some);
-                    done.push(tell);
+                    append_or_take(&mut results, more);
+                    done.push(ack);
                 }
                 other => self.take(other, now, &mut out),
             }
@@ -251,18 +254,18 @@ impl Owner {
         }
         self.ask();
         self.commit(&mut out, ticket).await?;
-        for tell in done {
-            let _ = tell.send(());
+        for ack in done {
+            let _ = ack.send(());
         }
         self.hand_over(out);
         if !results.is_empty() {
-            self.context.metrics.committed(watch.elapsed());
+            self.context.metrics.committed(timer.elapsed());
             self.count(&results);
         }
         self.mark(false).await
     }
 
-    /// The time. Where the clock was set since the last look, all that is held goes with it.
+    /// The current time. Shifts all timestamps if the wall clock was changed since the last call.
     fn now(&mut self) -> Time {
         let (now, by_millis) = self.steps.now();
         let Some(by_millis) = by_millis else {
@@ -290,7 +293,7 @@ impl Owner {
         now
     }
 
-    /// Step 1: results reach the disk.
+    /// Step 1: stores the results.
     async fn store(&self, results: &[RegionResult]) -> anyhow::Result<Option<Ticket>> {
         if results.is_empty() {
             return Ok(None);
@@ -305,7 +308,7 @@ impl Owner {
         Ok(Some(ticket))
     }
 
-    /// One input through the core; what follows is gathered.
+    /// Applies one input to a monitor's state, and collects the effects.
     fn decide(
         &mut self,
         id: MonitorId,
@@ -335,7 +338,7 @@ impl Owner {
         {
             watched.update_maintenance(&self.context, now);
         }
-        let answer = watched.state.on(input, now, &mut self.effects);
+        let outcome = watched.state.on(input, now, &mut self.effects);
         watched.wake_held_rows(out);
         if Verified::of(&watched.state) != verified {
             self.unpublished.push((project, id));
@@ -364,8 +367,8 @@ impl Owner {
                     watched.state.complete(committed);
                 }
                 Effect::Warning(warning) => {
-                    let told = out.warning(&self.context, &watched.monitor, &warning);
-                    watched.state.warned(&warning, told);
+                    let notified = out.warning(&self.context, &watched.monitor, &warning);
+                    watched.state.warned(&warning, notified);
                 }
                 Effect::Status { .. } => out.changed(project),
                 Effect::Save => {
@@ -390,7 +393,7 @@ impl Owner {
             watched.armed = Some(wake);
             self.timers.push(Reverse((wake, id)));
         }
-        answer
+        outcome
     }
 
     fn fire_timers(&mut self, now: Time, out: &mut PendingCommit) {
@@ -410,7 +413,7 @@ impl Owner {
         }
     }
 
-    /// `CheckNow` leaves before the state commit: it tells nobody anything.
+    /// Sends the pending `CheckNow` requests. They notify nobody, so they can precede the commit.
     fn ask(&mut self) {
         let now = self.context.clock.monotonic();
         for (monitor, check, is_spread) in self.checks.drain(..) {
@@ -429,7 +432,7 @@ impl Owner {
         }
     }
 
-    /// Step 3: what must last is committed in one batch.
+    /// Step 3: commits the batch's durable changes.
     async fn commit(
         &mut self,
         out: &mut PendingCommit,
@@ -447,7 +450,7 @@ impl Owner {
         Ok(())
     }
 
-    /// Step 4: what is on the disk may be told.
+    /// Step 4: publishes the effects of a committed batch.
     fn hand_over(&mut self, out: PendingCommit) {
         let changed_monitors = out.changed_monitors();
         let summaries = self.summaries.drain(..);
@@ -455,7 +458,7 @@ impl Owner {
         let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
         self.new_readings.sort_unstable();
         out.hand_over(&self.context, || {
-            // One lock for each project in the group.
+            // One lock for each project in the batch.
             for batch in self.new_readings.chunk_by(|a, b| a.0 == b.0) {
                 let readings = |&(_, id): &(ProjectId, MonitorId)| {
                     Some((id, self.monitors.get(&id)?.readings))
@@ -478,10 +481,10 @@ impl Owner {
         self.publish_ancestors(changed_monitors);
     }
 
-    /// Keeps the stored mark of applied results young.
-    async fn mark(&mut self, at_once: bool) -> anyhow::Result<()> {
+    /// Stores the watermark of applied results when it is due, or immediately with `force`.
+    async fn mark(&mut self, force: bool) -> anyhow::Result<()> {
         let now = self.context.clock.now();
-        if !at_once && now.since(self.marked_at) < MARK_EVERY {
+        if !force && now.since(self.marked_at) < MARK_EVERY {
             return Ok(());
         }
         if let Some(no) = self.context.applied.to_store() {
@@ -507,16 +510,16 @@ impl Owner {
     }
 }
 
-fn append_or_take(all: &mut Vec<RegionResult>, some: Vec<RegionResult>) {
+fn append_or_take(all: &mut Vec<RegionResult>, more: Vec<RegionResult>) {
     if all.is_empty() {
-        *all = some
+        *all = more
     } else {
-        all.extend(some)
+        all.extend(more)
     }
 }
 
-/// Up to when results made what was stored: the last transition of the open incident, or the end
-/// of the one before. Applied again they would take it back.
+/// The time up to which the stored state reflects results: the open incident's last transition, or
+/// the end of the previous incident. Replaying earlier results would undo that state.
 fn settled(state: &MonitorState) -> Time {
     let open = state.incident().and_then(|open| open.transitions.last());
     let ended = state.last_ended_at();

@@ -1,6 +1,5 @@
-//! What the owners of monitors and of heartbeats share: they take messages in groups. What a group
-//! brings about is gathered while an owner applies it, committed in one batch, and only then handed
-//! over.
+//! The batch commit that shard owners and the heartbeat owner share. An owner collects the effects
+//! of a batch of messages, commits them together, and only then publishes them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -27,20 +26,20 @@ use super::directory::Key;
 use super::events;
 use crate::store::Change;
 
-/// See the module.
+/// The uncommitted effects of one batch.
 #[derive(Default)]
 pub(crate) struct PendingCommit {
     /// Incidents that changed, in the order of their changes.
     pub(crate) incidents: Vec<Incident>,
-    /// Messages that are to be sent.
+    /// New and updated outbox entries.
     pub(crate) rows: Vec<Row>,
-    /// Whose durable state must be saved.
+    /// The monitors or heartbeats whose durable state must be saved.
     pub(crate) save: BTreeSet<MonitorId>,
-    /// What else is committed.
+    /// Other changes to commit.
     pub(crate) changes: Vec<Change>,
-    /// Answers, given after the commit.
+    /// Replies to send after the commit.
     pub(crate) replies: Vec<Box<dyn FnOnce() + Send>>,
-    /// What follows from the dependencies of the incidents.
+    /// The effects of evaluating the incidents' dependencies.
     pub(super) dependencies: Evaluation,
     /// The projects in which something changed that a page may show.
     changed: BTreeSet<ProjectId>,
@@ -50,21 +49,21 @@ pub(crate) struct PendingCommit {
     has_edits: bool,
 }
 
-/// How some of `all` stand, or every one.
+/// The views of the selected entries of `all`, or of every entry if `None`.
 pub(crate) fn views<T, V>(
     all: &HashMap<MonitorId, T>,
-    of: Option<Vec<MonitorId>>,
+    filter: Option<Vec<MonitorId>>,
     view: impl Fn(&T) -> V,
 ) -> Vec<(MonitorId, V)> {
     let view = |id| Some((id, view(all.get(&id)?)));
-    match of {
+    match filter {
         None => all.keys().copied().filter_map(view).collect(),
         Some(ids) => ids.into_iter().filter_map(view).collect(),
     }
 }
 
 impl PendingCommit {
-    /// What messages are decided by now.
+    /// The project's current routing. The first call in a batch records the routing version.
     pub(crate) fn routing(&mut self, context: &EngineContext, project: ProjectId) -> Arc<Routing> {
         self.first_routing
             .get_or_insert_with(|| context.projects.routing_version());
@@ -76,8 +75,8 @@ impl PendingCommit {
         self.changed.insert(project);
     }
 
-    /// An incident made a transition: who is told, the event, the log line. Returns it as it is
-    /// committed, for the state that owns it.
+    /// Plans the notifications for an incident transition, adds its event and logs it. Returns the
+    /// incident as it will be committed, for the state that owns it.
     pub(crate) fn transition(
         &mut self,
         context: &EngineContext,
@@ -85,8 +84,8 @@ impl PendingCommit {
         mut incident: Incident,
         now: Time,
     ) -> &Incident {
-        // One input may cause two transitions, an overdue deadline's and its own: the second was
-        // decided before anybody was told of the first.
+        // One input can cause two transitions: an overdue deadline's and its own. The second was
+        // decided before the notifications of the first were planned.
         let before = self.incidents.last();
         if let Some(before) = before.filter(|before| before.id == incident.id) {
             incident.told.clone_from(&before.told);
@@ -95,11 +94,11 @@ impl PendingCommit {
         self.dependencies.transition(&incident);
         self.dependencies.prepare(context, &mut incident, now);
         let project = incident.project();
-        let directory = self.routing(context, project);
+        let routing = self.routing(context, project);
         let mut next = || context.rows.next();
-        let rows = plan(&mut incident, notify, &directory, now, &mut next);
+        let rows = plan(&mut incident, notify, &routing, now, &mut next);
         log_transition(&incident, &rows);
-        let event = Body::of_transition(&incident, &directory.public_url);
+        let event = Body::of_transition(&incident, &routing.public_url);
         self.changes
             .extend(event.map(|body| events::change(project, body)));
         self.rows.extend(rows);
@@ -107,7 +106,7 @@ impl PendingCommit {
         self.put(incident)
     }
 
-    /// People are warned of something; who is told.
+    /// Plans a warning's notifications, and returns the channels that are notified now.
     pub(crate) fn warning(
         &mut self,
         context: &EngineContext,
@@ -128,7 +127,7 @@ impl PendingCommit {
         );
         let body = Body::of_warning(warning, &routing.public_url);
         self.changes.push(events::change(monitor.project, body));
-        let told = rows
+        let notified = rows
             .iter()
             .filter(|row| !row.is_waiting())
             .map(|row| row.channel)
@@ -136,7 +135,7 @@ impl PendingCommit {
         self.rows.extend(rows);
         self.save.insert(id);
         self.changed(monitor.project);
-        told
+        notified
     }
 
     /// Applies a user's action by calling `decide`. `open` is the open incident and its subject's current name.
@@ -151,36 +150,35 @@ impl PendingCommit {
             monitor,
             incident,
             by,
-            what,
+            what: kind,
             reply,
         } = action;
-        let word = what.as_str();
-        let answer = match open {
-            Some((open, _)) if open.id == incident && what.is_redundant(&open) => {
+        let action_name = kind.as_str();
+        let result = match open {
+            Some((open, _)) if open.id == incident && kind.is_redundant(&open) => {
                 self.replies
                     .push(Box::new(move || drop(reply.send(Ok(open)))));
                 return;
             }
-            Some((open, name)) if open.id == incident => decide(by.name.clone(), what, self)
+            Some((open, name)) if open.id == incident => decide(by.name.clone(), kind, self)
                 .map_err(|refusal| refused(monitor, &name, &refusal)),
-            // What is meant ended while the action waited, and another may have begun.
+            // The incident ended while the action was queued, and another may have opened.
             Some(_) | None => Err(not_open(monitor)),
         };
-        let answer = answer.and_then(|()| {
+        let result = result.and_then(|()| {
             let incident = self.incidents.last().ok_or_else(|| not_open(monitor))?;
             let object = format!("incident {}", incident.id);
-            let mut entries = [audit::entry(&by, word, &object, "", "", now)];
+            let mut entries = [audit::entry(&by, action_name, &object, "", "", now)];
             audit::assign(&mut entries, incident.project());
             self.changes.extend(entries);
             Ok(incident.clone())
         });
         self.replies
-            .push(Box::new(move || drop(reply.send(answer))));
+            .push(Box::new(move || drop(reply.send(result))));
     }
 
-    /// Decides on a row that has waited as its incident stands, `open`, and returns the incident, for the state
-    /// that owns it. Acknowledgements come by the same mailbox: either is committed before the other
-    /// is looked at.
+    /// Evaluates a due outbox entry against the `open` incident, and returns that incident for the
+    /// state that owns it. Acknowledgments use the same mailbox, so they cannot race with this.
     pub(crate) fn step(
         &mut self,
         context: &EngineContext,
@@ -200,7 +198,7 @@ impl PendingCommit {
         Some(self.fire(context, row, incident, notify, &routing, now))
     }
 
-    /// Evaluates a due row of an open incident under this routing.
+    /// Evaluates a due outbox entry of an open incident under this routing.
     pub(crate) fn fire(
         &mut self,
         context: &EngineContext,
@@ -257,8 +255,8 @@ impl PendingCommit {
         Some(self.put(incident))
     }
 
-    /// Records that a row was skipped or given up. Returns the incident if that has changed it, for
-    /// the state that owns it.
+    /// Records that an outbox entry was skipped or abandoned. Returns the incident if that has
+    /// changed it, for the state that owns it.
     pub(super) fn undelivered(&mut self, open: Option<&Incident>, row: &Row) -> Option<&Incident> {
         let record = dependencies::undelivered(open?, row)?;
         let mut incident = open?.clone();
@@ -285,20 +283,20 @@ impl PendingCommit {
 
     fn put(&mut self, incident: Incident) -> &Incident {
         self.changed(incident.project());
-        let place = self.incidents.len();
+        let index = self.incidents.len();
         self.incidents.push(incident);
-        &self.incidents[place]
+        &self.incidents[index]
     }
 
-    /// A step was decided on.
+    /// Adds and logs the outbox entry of an evaluated escalation step.
     pub(crate) fn row(&mut self, row: Row) {
         log_step(&row);
         self.rows.push(row);
     }
 
-    /// What must last is committed in one batch: what was gathered, then incidents as they stand,
-    /// then what decides on their monitors, then messages. `durable` gives the latter, with the open
-    /// incident: that may change without a transition, as when a region joins those that it names.
+    /// Commits, in one batch: the collected changes, the incidents, the monitors' durable state,
+    /// and the outbox entries. `durable` returns a monitor's durable state with its open incident,
+    /// which can change without a transition, as when another region starts failing.
     pub(crate) async fn commit(
         &mut self,
         context: &EngineContext,
@@ -330,8 +328,8 @@ impl PendingCommit {
         Ok(())
     }
 
-    /// What is on the disk may be told. `show` tells how all stands, once the incidents are known: nobody sees
-    /// something down without its outage.
+    /// Publishes the committed effects. `show` updates the status caches after the incidents are
+    /// visible, so that no reader sees a down status without its incident.
     pub(crate) fn hand_over(mut self, context: &EngineContext, show: impl FnOnce()) {
         for row in &self.rows {
             let owner = context.projects.owner(&Key::Channel(row.channel));
@@ -349,7 +347,7 @@ impl PendingCommit {
         if !self.rows.is_empty() {
             let any_silenced = self.rows.iter().any(Row::is_silenced);
             context.notifier.added(self.rows);
-            // A silence that was ended during the commit has not found these rows.
+            // A silence that ended during the commit has not released these entries.
             if any_silenced
                 && self
                     .first_routing
@@ -385,7 +383,6 @@ fn refused(monitor: MonitorId, name: &Name, refusal: &Refusal) -> CommandError {
     }
 }
 
-/// There is no such open incident.
 fn not_open(monitor: MonitorId) -> CommandError {
     CommandError::NotFound {
         object: Object::Incident,
@@ -407,7 +404,7 @@ fn log_transition(incident: &Incident, rows: &[Row]) {
     }
 }
 
-/// Says what became of a step whose time had come.
+/// Logs the outcome of a due escalation step.
 fn log_step(row: &Row) {
     let (channel, key, purpose) = (&row.channel, &row.key, row.purpose);
     match &row.state {

@@ -1,5 +1,5 @@
-//! The start of the engine: what was stored becomes owners, what was stored and not yet applied is
-//! applied, effects included.
+//! Engine startup: creates the owners from the stored state, and replays unapplied results and
+//! pings, including their effects.
 
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
@@ -37,45 +37,41 @@ use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
 use crate::store::{State, Stores};
 
-/// More rows than one commit makes, as a power of two.
+/// One commit creates fewer than `2^n` outbox entries.
 const ROWS_OF_A_COMMIT: u32 = 16;
-/// Groups of results that are read at once when they are applied again.
+/// The number of result batches per read during replay.
 const REPLAY_STEP: usize = 256;
 
-/// What the engine needs.
+/// The engine's dependencies and settings.
 pub struct Options {
-    /// Where it keeps things.
     pub stores: Stores,
-    /// By which it decides.
     pub clock: SharedClock,
-    /// Who sends messages.
     pub notifier: Arc<dyn Notifier>,
-    /// What it counts.
     pub metrics: Arc<Metrics>,
-    /// How many shard owners; at least one.
+    /// The number of shard owners, at least one.
     pub owners: usize,
-    /// The coordinator's address for people, for links.
+    /// The base URL for links to the dashboard.
     pub public_url: String,
-    /// What the agents may reach, where that is known here: all agents run in this process.
+    /// The agents' address policy. Known only if all agents run in this process.
     pub probe_addresses: Option<Arc<AddressPolicy>>,
-    /// Whether pings can come in.
+    /// Whether pings can be received.
     pub intake: IntakeStatus,
-    /// Bytes that the kept bodies of all pings may take together.
+    /// Maximum total size of the stored ping bodies, in bytes.
     pub bodies_max: u64,
 }
 
-/// Starts the engine on its supervisor: loads, applies again, spawns the owners.
+/// Loads the state, spawns the owners under `tasks`, and replays unapplied inputs.
 ///
 /// # Errors
-/// A store fails.
+/// A store failed.
 pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handle> {
     start_with(options, Constants::default(), tasks).await
 }
 
-/// The same, with other constants than the default.
+/// Like `start`, with custom constants.
 ///
 /// # Errors
-/// A store fails.
+/// A store failed.
 pub async fn start_with(
     options: Options,
     constants: Constants,
@@ -184,7 +180,7 @@ fn environment(
     now: Time,
 ) -> EngineContext {
     let newest_row = state.rows.keys().max().copied().unwrap_or_default();
-    // Settled rows are not in the state any more; each needed a commit, of which none makes so many.
+    // Finished entries are no longer in the state, but the commit number bounds their IDs.
     let newest_row = newest_row.max(state.commit.0 << ROWS_OF_A_COMMIT);
     let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
     EngineContext {
@@ -209,8 +205,8 @@ fn environment(
     }
 }
 
-/// Deals out the monitors as they were: an agent that had a session when the process ended counts
-/// as lost from now on until it comes; one that was gone before stays so.
+/// Restores the assignments. Agents that were connected when the process ended count as
+/// disconnected from now until they reconnect. The others keep their disconnection time.
 fn assign(
     state: &State,
     projects: &Projects,
@@ -272,12 +268,12 @@ fn all_monitors(projects: &Projects) -> Vec<Arc<Monitor>> {
     all
 }
 
-/// Heartbeats as they were, brought up to date by the pings above the last checkpoint.
+/// Starts the heartbeat owner from the stored state and the pings after the last checkpoint.
 async fn start_heartbeats(
     context: &EngineContext,
     state: &State,
     options: &Options,
-    told: watch::Sender<Option<OwnDowntimes>>,
+    downtimes: watch::Sender<Option<OwnDowntimes>>,
     tasks: &Supervisor,
 ) -> anyhow::Result<Heartbeats> {
     let (mailbox, messages) = mpsc::channel(heartbeats::MAILBOX);
@@ -286,7 +282,7 @@ async fn start_heartbeats(
         in_flight: Default::default(),
         intake: options.intake.clone(),
     };
-    let mut owner = heartbeats::Owner::new(context.clone(), &heartbeats, told, options.bodies_max);
+    let mut owner = heartbeats::Owner::new(context.clone(), &heartbeats, downtimes, options.bodies_max);
     let now = context.clock.now();
     for project in context.projects.all() {
         for heartbeat in project.directory.read().heartbeats() {
@@ -328,8 +324,7 @@ async fn send_initial_inputs(
     Ok(())
 }
 
-/// What was stored above the mark goes through the owners again, save what came by a Backfill: it
-/// made no votes then and makes none now.
+/// Replays the results above the watermark, except backfilled ones, which never vote.
 async fn replay(
     context: &EngineContext,
     senders: &[mpsc::Sender<ShardMessage>],
@@ -355,7 +350,7 @@ async fn replay(
         owner.send(ShardMessage::Replayed).await?;
     }
     if count > 0 {
-        // All have committed what followed, before one of them moves the mark.
+        // Wait until all owners have committed the effects, before any advances the watermark.
         views(
             senders,
             &context.projects.default_project().directory,

@@ -1,5 +1,5 @@
-//! How each monitor and each heartbeat stands, in summary, as last committed. Owners put it
-//! here when it changes; lists read it instead of asking owners for ten thousand views.
+//! Caches the last committed status summary of each monitor and heartbeat. Owners update it on
+//! changes, and lists read it instead of querying the owners for thousands of views.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -16,7 +16,7 @@ pub(crate) type MonitorReadings = StatusCache<decide::Readings>;
 /// The cache for heartbeats: statuses as last committed, the times of pings at most a second old.
 pub type HeartbeatStatuses = StatusCache<heartbeat::StatusSummary>;
 
-/// See the module.
+/// A shared map with one value per monitor or heartbeat.
 #[derive(Debug)]
 pub struct StatusCache<B>(Arc<RwLock<HashMap<MonitorId, B>>>);
 
@@ -33,14 +33,14 @@ impl<B> Default for StatusCache<B> {
 }
 
 impl<B> StatusCache<B> {
-    /// To look things up.
+    /// Acquires the read lock.
     pub fn read(&self) -> RwLockReadGuard<'_, HashMap<MonitorId, B>> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn put(&self, summaries: impl IntoIterator<Item = (MonitorId, B)>) {
         let mut summaries = summaries.into_iter().peekable();
-        // Most groups of results change nothing: they need not wait for readers.
+        // Most batches change nothing, so avoid the write lock.
         if summaries.peek().is_some() {
             self.write().extend(summaries);
         }

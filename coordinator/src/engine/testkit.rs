@@ -1,5 +1,5 @@
-//! An engine with a clock set by hand, channels that keep what they are told, and stores that can
-//! end as a killed process does.
+//! The engine test fixture, with a manual clock, a recording notifier, and a state store that can
+//! simulate a crash.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
@@ -32,16 +32,15 @@ use crate::store::{
 use crate::token;
 
 const MILLI: Duration = Duration::from_millis(1);
-/// So often the owner looks at the clock while time passes.
+/// The step by which simulated time advances.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// How long anything may take before a test fails.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(in crate::engine) const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
 }
 
-/// A heartbeat that is to be pinged every so many seconds.
+/// A heartbeat with an interval of `n` seconds.
 pub(in crate::engine) fn every(n: u64) -> HeartbeatDraft {
     HeartbeatDraft {
         every: Some(secs(n)),
@@ -49,7 +48,7 @@ pub(in crate::engine) fn every(n: u64) -> HeartbeatDraft {
     }
 }
 
-/// Both clocks, set by hand.
+/// Manually controlled wall and monotonic clocks.
 pub(in crate::engine) struct TestClock {
     wall: AtomicI64,
     monotonic: AtomicI64,
@@ -63,14 +62,14 @@ impl TestClock {
         })
     }
 
-    /// Time passes.
+    /// Advances both clocks.
     pub(in crate::engine) fn advance(&self, by: Duration) {
         let by = i64::try_from(by.as_millis()).unwrap();
         self.wall.fetch_add(by, Ordering::SeqCst);
         self.monotonic.fetch_add(by, Ordering::SeqCst);
     }
 
-    /// Somebody sets the wall clock.
+    /// Shifts only the wall clock.
     pub(in crate::engine) fn step(&self, by_millis: i64) {
         self.wall.fetch_add(by_millis, Ordering::SeqCst);
     }
@@ -87,7 +86,7 @@ impl Clock for TestClock {
     }
 }
 
-/// Keeps what it is told to send.
+/// Records outbox entries instead of sending them.
 #[derive(Default)]
 pub(in crate::engine) struct Calls {
     rows: Mutex<Vec<Row>>,
@@ -111,20 +110,18 @@ impl Notifier for Calls {
     }
 }
 
-/// When the state ends.
+/// When the state store crashes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::engine) enum Ends {
-    /// Not yet.
     Not = 0,
-    /// With the next commit of an incident, before it is on the disk.
+    /// At the next commit of an incident, before it is written.
     BeforeCommit = 1,
-    /// With the next commit of an incident, right after it is on the disk.
+    /// At the next commit of an incident, immediately after it is written.
     AfterCommit = 2,
-    /// Now.
     Now = 3,
 }
 
-/// A state that can end as that of a killed process does: what comes later never happens.
+/// A state store that can simulate a crash, after which all commits fail.
 pub(in crate::engine) struct Mortal {
     inner: Arc<dyn StateStore>,
     ends: AtomicU8,
@@ -138,12 +135,12 @@ impl Mortal {
         self.ends.store(when as u8, Ordering::SeqCst);
     }
 
-    /// How long each commit takes from now on.
+    /// Sets the simulated duration of each further commit.
     pub(in crate::engine) fn commit_takes(&self, seconds: u64) {
         self.commit_takes.store(seconds, Ordering::SeqCst);
     }
 
-    /// How many commits there were since the start.
+    /// The number of commits since the start.
     pub(in crate::engine) fn commits(&self) -> u64 {
         self.commits.load(Ordering::SeqCst)
     }
@@ -168,11 +165,11 @@ impl StateStore for Mortal {
     }
 
     async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError> {
-        let is_news = changes.iter().any(|c| matches!(c, Change::PutIncident(_)));
+        let has_incident = changes.iter().any(|c| matches!(c, Change::PutIncident(_)));
         if self.is(Ends::Now) {
             return Err(Self::killed());
         }
-        if is_news && self.is(Ends::BeforeCommit) {
+        if has_incident && self.is(Ends::BeforeCommit) {
             self.ends(Ends::Now);
             return Err(Self::killed());
         }
@@ -180,7 +177,7 @@ impl StateStore for Mortal {
         self.commits.fetch_add(1, Ordering::SeqCst);
         self.clock
             .advance(secs(self.commit_takes.load(Ordering::SeqCst)));
-        if is_news && self.is(Ends::AfterCommit) {
+        if has_incident && self.is(Ends::AfterCommit) {
             self.ends(Ends::Now);
             return Err(Self::killed());
         }
@@ -207,7 +204,7 @@ impl StateStore for Mortal {
 pub(in crate::engine) struct Scene {
     pub(in crate::engine) engine: Handle,
     pub(in crate::engine) clock: Arc<TestClock>,
-    /// What outlives the process.
+    /// Survives restarts.
     pub(in crate::engine) stores: Stores,
     pub(in crate::engine) state: Arc<Mortal>,
     told: Arc<Calls>,
@@ -217,7 +214,7 @@ pub(in crate::engine) struct Scene {
 
 const EPOCH: Epoch = Epoch::from_bytes([1; 16]);
 
-/// The stores of a folder.
+/// Opens the embedded stores in a data directory.
 async fn on_disk(data: &DataDir) -> Stores {
     let opened = open(data, EPOCH, Arc::new(Plain)).await;
     opened.unwrap().stores
@@ -228,24 +225,24 @@ impl Scene {
         Self::start_with(memory::stores(EPOCH), BODIES_TOTAL_MAX).await
     }
 
-    /// Starts on the disk.
+    /// Starts with on-disk stores.
     pub(in crate::engine) async fn start_on(data: &DataDir) -> Self {
         Self::start_with(on_disk(data).await, BODIES_TOTAL_MAX).await
     }
 
-    /// Starts where all bodies together have so little room.
+    /// Starts with this limit on the total size of ping bodies.
     pub(in crate::engine) async fn start_with_room(bodies_max: u64) -> Self {
         Self::start_with(memory::stores(EPOCH), bodies_max).await
     }
 
     async fn start_with(stores: Stores, bodies_max: u64) -> Self {
-        let lasting = (TestClock::new(), Arc::default(), bodies_max);
-        Self::on(stores, lasting, IntakeStatus::default()).await
+        let persistent = (TestClock::new(), Arc::default(), bodies_max);
+        Self::on(stores, persistent, IntakeStatus::default()).await
     }
 
     async fn on(
         stores: Stores,
-        (clock, told, bodies_max): (Arc<TestClock>, Arc<Calls>, u64),
+        (clock, notifier, bodies_max): (Arc<TestClock>, Arc<Calls>, u64),
         intake: IntakeStatus,
     ) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
@@ -259,7 +256,7 @@ impl Scene {
         let options = engine::Options {
             stores: Stores::new(state.clone(), Arc::clone(&stores.history)),
             clock: clock.clone(),
-            notifier: told.clone(),
+            notifier: notifier.clone(),
             metrics: Arc::new(Metrics::new()),
             owners: 1,
             public_url: "http://127.0.0.1:8440".to_owned(),
@@ -268,64 +265,64 @@ impl Scene {
             bodies_max,
         };
         let engine = engine::start(options, &tasks).await.unwrap();
-        let scene = Self {
+        let fixture = Self {
             engine,
             clock,
             stores,
             state,
-            told,
+            told: notifier,
             bodies_max,
             tasks,
         };
-        scene.settle().await;
-        scene
+        fixture.settle().await;
+        fixture
     }
 
-    /// An orderly stop, `down`, and a start.
+    /// Stops gracefully, and starts again after `down`.
     pub(in crate::engine) async fn again(self, down: Duration) -> Self {
         self.again_with(down, IntakeStatus::default()).await
     }
 
-    /// The same, and its servers are not open yet.
+    /// Like `restart`, but with the ping intake still closed.
     pub(in crate::engine) async fn again_closed(self, down: Duration) -> Self {
         self.again_with(down, IntakeStatus::closed()).await
     }
 
     async fn again_with(self, down: Duration, intake: IntakeStatus) -> Self {
-        let (stores, lasting) = (self.stores.clone(), self.lasting());
+        let (stores, persistent) = (self.stores.clone(), self.lasting());
         self.stop().await;
-        lasting.0.advance(down);
-        Self::on(stores, lasting, intake).await
+        persistent.0.advance(down);
+        Self::on(stores, persistent, intake).await
     }
 
-    /// The process is killed, or was; `down` later it starts.
+    /// Crashes the engine unless it has already crashed, and starts again after `down`.
     pub(in crate::engine) async fn killed(self, down: Duration) -> Self {
         self.state.ends(Ends::Now);
         self.tasks.shut_down(PATIENCE).await;
         self.clock.advance(down);
-        let lasting = self.lasting();
-        Self::on(self.stores, lasting, IntakeStatus::default()).await
+        let persistent = self.lasting();
+        Self::on(self.stores, persistent, IntakeStatus::default()).await
     }
 
-    /// The process is killed, and at once another one opens what is on the disk.
+    /// Crashes the engine, and immediately restarts it from the on-disk stores.
     pub(in crate::engine) async fn killed_on(self, data: &DataDir) -> Self {
         self.state.ends(Ends::Now);
         self.tasks.shut_down(PATIENCE).await;
         self.stores.close().await.unwrap();
-        let lasting = self.lasting();
-        Self::on(on_disk(data).await, lasting, IntakeStatus::default()).await
+        let persistent = self.lasting();
+        Self::on(on_disk(data).await, persistent, IntakeStatus::default()).await
     }
 
-    /// A backup is taken and the process is killed; `down` later what is restored of it starts in
-    /// `folder`.
-    pub(in crate::engine) async fn restored(self, folder: &Path, down: Duration) -> Self {
+    /// Takes a backup and crashes the engine. After `down`, starts from that backup, restored in
+    /// `dir`.
+    pub(in crate::engine) async fn restored(self, dir: &Path, down: Duration) -> Self {
         let read_by = self.engine.checkpoint_heartbeats().await.unwrap();
         self.engine.checkpoint_uptime().await.unwrap();
         let pieces = backup::stream(self.stores.clone(), self.now(), read_by).await;
         let bytes = futures_util::TryStreamExt::try_concat(pieces.unwrap()).await;
-        let file = folder.join("backup");
+        let file = dir.join("backup");
         std::fs::write(&file, bytes.unwrap()).unwrap();
-        let data = folder.join("data");
+        let data = dir.join("data");
         let read = backup::read(&file, &Plain).unwrap();
         let epoch = Epoch::from_bytes([2; 16]);
         read.restore(&data, &[], epoch).unwrap();
@@ -333,9 +330,9 @@ impl Scene {
         self.tasks.shut_down(PATIENCE).await;
         self.stores.close().await.unwrap();
         self.clock.advance(down);
-        let lasting = self.lasting();
+        let persistent = self.lasting();
         let data = DataDir::open(&data).unwrap();
-        Self::on(on_disk(&data).await, lasting, IntakeStatus::default()).await
+        Self::on(on_disk(&data).await, persistent, IntakeStatus::default()).await
     }
 
     fn lasting(&self) -> (Arc<TestClock>, Arc<Calls>, u64) {
@@ -347,7 +344,7 @@ impl Scene {
         assert!(!self.tasks.has_failed());
     }
 
-    /// Whether a part has failed that the others cannot do without.
+    /// Whether a critical task has failed.
     pub(in crate::engine) fn has_failed(&self) -> bool {
         self.tasks.has_failed()
     }
@@ -356,21 +353,21 @@ impl Scene {
         self.clock.now()
     }
 
-    /// Lets the owner look at the clock, and carry out what is due.
+    /// Lets the heartbeat owner process everything that is due.
     pub(in crate::engine) async fn settle(&self) {
-        // What follows from one look is told to others behind its answer.
+        // Twice, because the owner publishes some effects of a batch after its reply.
         for _ in 0..2 {
             let _ = self.engine.heartbeat_views(Some(Vec::new())).await;
         }
     }
 
-    /// A deadline is over by a millisecond, and time passes until it fires.
+    /// Advances one millisecond past a deadline, and then until it fires.
     pub(in crate::engine) async fn run_out(&self) {
         self.pass(MILLI).await;
         self.pass(FIRES_AFTER + MILLI).await;
     }
 
-    /// Time passes; the owner looks at it as often as deadlines want.
+    /// Advances time in small steps, and lets the owner run after each.
     pub(in crate::engine) async fn pass(&self, span: Duration) {
         let mut left = span;
         while !left.is_zero() {
@@ -381,7 +378,7 @@ impl Scene {
         }
     }
 
-    /// Waits until something holds.
+    /// Waits until a condition holds.
     pub(in crate::engine) async fn until(&self, what: &str, holds: impl Fn() -> bool) {
         for _ in 0..1000 {
             if holds() {
@@ -397,8 +394,8 @@ impl Scene {
             to: vec!["ops@example.com".to_owned()],
         };
         let name = Name::parse(name).unwrap();
-        let made = self.engine.create_channel(by(), name, kind, None).await;
-        made.unwrap()
+        let created = self.engine.create_channel(by(), name, kind, None).await;
+        created.unwrap()
     }
 
     pub(in crate::engine) async fn try_create(
@@ -410,11 +407,11 @@ impl Scene {
             name: Some(name.to_owned()),
             ..draft
         };
-        let made = self
+        let created = self
             .engine
             .create_heartbeat(by(), draft, token_of(name))
             .await;
-        made.map(|heartbeat| heartbeat.id)
+        created.map(|heartbeat| heartbeat.id)
     }
 
     pub(in crate::engine) async fn create(&self, name: &str, draft: HeartbeatDraft) -> MonitorId {
@@ -438,10 +435,10 @@ impl Scene {
         self.engine.heartbeat_views(Some(vec![id])).await.unwrap()[&id].status
     }
 
-    /// Events of the rows that were made, in their order.
+    /// The event types of the recorded outbox entries, in order.
     pub(in crate::engine) fn told(&self) -> Vec<String> {
-        let told = self.told.rows.lock().unwrap();
-        told.iter().map(|row| row.event.clone()).collect()
+        let notifier = self.told.rows.lock().unwrap();
+        notifier.iter().map(|row| row.event.clone()).collect()
     }
 
     pub(in crate::engine) fn rows(&self) -> Vec<Row> {
@@ -460,7 +457,7 @@ impl Scene {
         all.remove(0)
     }
 
-    /// How many commits there were.
+    /// The store's latest commit number.
     pub(in crate::engine) async fn commits(&self) -> u64 {
         self.stores.state.load().await.unwrap().commit.0
     }

@@ -1,4 +1,4 @@
-//! Monitors on the whole engine, with a clock that the test sets and agents that say what it wants.
+//! Monitors on the whole engine, with a manual clock and scripted agents.
 
 use std::time::Duration;
 

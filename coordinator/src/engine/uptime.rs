@@ -1,8 +1,8 @@
-//! Marks for uptime: once a minute that the engine runs, and which monitors and heartbeats it cannot
-//! judge.
+//! Writes the uptime marks, which record each minute in which the engine runs, and the monitors and
+//! heartbeats that cannot be evaluated.
 //!
-//! The timer is its own, since the janitor's waits while results are sealed. After a start the first
-//! mark comes when the agents are back: until then nobody can say how anything stands.
+//! This task has its own timer, because compaction blocks the janitor's. The first mark after a
+//! start waits for the agents to reconnect, since no status is known until then.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -21,23 +21,24 @@ use vigilmon_common::uptime::{IN_MEMORY, Judged, UptimeLog, outages, until_next_
 use super::context::EngineContext;
 use crate::store::{State, StoreError, Stores};
 
-/// How often it is looked whether the agents are back.
+/// How often to check whether the agents have reconnected.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the store to write the last marks.
 const FINAL_MARK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What is known of the last 90 days. Owners enter incidents, [`mark`] the rest; pages and the API read it.
+/// The in-memory uptime log of the last 90 days. Owners add incidents, [`mark`] adds the rest, and
+/// the API layer reads it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedUptime(Arc<RwLock<UptimeLog>>);
 
 impl SharedUptime {
-    /// What the stores hold, by one scan.
+    /// Loads the log from the stores in one scan.
     pub(crate) async fn load(
         stores: &Stores,
         state: &State,
         now: Time,
     ) -> Result<Self, StoreError> {
-        // An incident that left the state a moment ago may still be on its way to the history.
+        // A recently archived incident may not have reached the history yet.
         stores.settle().await?;
         let mut log = UptimeLog::default();
         for mark in stores.history.marks(now - IN_MEMORY).await? {
@@ -52,7 +53,7 @@ impl SharedUptime {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An incident was committed so.
+    /// Records a committed incident.
     pub(crate) fn incident(&self, incident: &Incident) {
         self.write().incident(incident);
     }
@@ -111,7 +112,7 @@ async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Waits for the agents that had a session when the coordinator ended, but not for long.
+/// Waits up to `WARM_UP` for the agents that were connected when the coordinator stopped.
 async fn agents_are_back(context: &EngineContext) {
     let began = context.clock.monotonic();
     let awaited: HashSet<AgentId> = {
@@ -131,7 +132,7 @@ async fn agents_are_back(context: &EngineContext) {
     }
 }
 
-/// Marks the present minute; first on the disk, then in memory. Returns the time that it marked.
+/// Marks the current minute, first in the store and then in memory. Returns the marked time.
 pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     let now = context.clock.now();
     let all = judged(context);
@@ -142,7 +143,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     Ok(now)
 }
 
-/// How all that exists stands.
+/// Whether each monitor and heartbeat can currently be evaluated.
 fn judged(context: &EngineContext) -> HashMap<MonitorId, Judged> {
     let mut all = HashMap::new();
     for project in context.projects.all() {
@@ -154,7 +155,7 @@ fn judged(context: &EngineContext) -> HashMap<MonitorId, Judged> {
     all
 }
 
-/// Whether a monitor can be judged as it stands.
+/// Whether a monitor with this status can be evaluated.
 pub(crate) const fn of_monitor(summary: &decide::StatusSummary) -> Judged {
     match summary.status {
         Status::Up | Status::Degraded | Status::Down => Judged::Yes,
@@ -162,7 +163,7 @@ pub(crate) const fn of_monitor(summary: &decide::StatusSummary) -> Judged {
     }
 }
 
-/// Whether a heartbeat can be judged as it stands.
+/// Whether a heartbeat with this status can be evaluated.
 pub(crate) const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Judged {
     match summary.status {
         HeartbeatStatus::Up | HeartbeatStatus::Late | HeartbeatStatus::Down => Judged::Yes,

@@ -1,5 +1,5 @@
-//! The header of a forwarded request. It shows that its sender has `secret.key`, and says what only the
-//! coordinator knows at which the request arrived:
+//! The header of a forwarded request. It proves that the sender has `secret.key`, and carries
+//! details that only the receiving standby knows:
 //!
 //! ```text
 //! vigilmon-forwarded: PROOF grpc
@@ -7,7 +7,8 @@
 //! vigilmon-forwarded: PROOF probe
 //! ```
 //!
-//! The proof is always the same: it only travels by TLS, to holders of a certificate of our own authority.
+//! The proof is constant. It is sent only over TLS, to peers with a certificate from the
+//! coordinators' own CA.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,23 +26,23 @@ use crate::http::{KnownHost, PingBodySize, named_host};
 use crate::secret::SecretKey;
 
 const FORWARDED: &str = "vigilmon-forwarded";
-/// Who answers a probe.
+/// The response header that identifies a probed coordinator.
 const COORDINATOR: &str = "vigilmon-coordinator";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
     Grpc,
-    /// A page or a ping, from this address.
+    /// An HTTP request from this client address.
     Http(IpAddr),
-    /// Who are you, and do you lead?
+    /// Queries a coordinator's identity and whether it is the leader.
     Probe,
 }
 
-/// A request has the header without the proof.
+/// The header is malformed or has an invalid proof.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Forged;
 
-/// See the module.
+/// The shared secret that authenticates forwarded requests.
 #[derive(Clone)]
 pub(crate) struct Proof(Arc<str>);
 
@@ -50,7 +51,7 @@ impl Proof {
         Self(BASE64_STANDARD.encode(key.derive(b"forwarding")).into())
     }
 
-    /// Makes a request one of HTTP/2 with the header, in place of any that its client sent.
+    /// Converts a request to HTTP/2 and sets the header, replacing any that the client sent.
     pub(super) fn wrap(&self, request: &mut Request, kind: Kind) {
         let proof = &self.0;
         let text = match kind {
@@ -71,7 +72,7 @@ impl Proof {
         let host = host.and_then(|host| host.parse::<Authority>().ok());
         let headers = request.headers_mut();
         headers.insert(FORWARDED, value);
-        // The server here answers it, when the body is first read.
+        // The local server handles `Expect` when the body is first read.
         headers.remove(EXPECT);
         if host.is_none() {
             headers.remove(HOST);
@@ -85,7 +86,7 @@ impl Proof {
         *request.version_mut() = Version::HTTP_2;
     }
 
-    /// Takes the header off; `None` where a client sent the request itself.
+    /// Removes and verifies the header. `None` if the request was not forwarded.
     pub(super) fn open(&self, request: &mut Request) -> Result<Option<Kind>, Forged> {
         let Some(value) = request.headers_mut().remove(FORWARDED) else {
             return Ok(None);
@@ -94,7 +95,7 @@ impl Proof {
         if !bool::from(words[0].as_bytes().ct_eq(self.0.as_bytes())) {
             return Err(Forged);
         }
-        // Later versions may say more.
+        // Later versions may append fields.
         Ok(Some(match words[1..] {
             ["grpc", ..] => Kind::Grpc,
             ["probe", ..] => Kind::Probe,
@@ -121,10 +122,10 @@ pub(super) fn probe_answer(me: Option<&Identity>, leads: bool) -> Response {
     (status, [(COORDINATOR, me.map(mark).unwrap_or_default())]).into_response()
 }
 
-/// Whether the coordinator that was probed leads; `None` where another one answered.
-pub(super) fn leads<B>(answer: &http::Response<B>, probed: &Identity) -> Option<bool> {
-    let who = answer.headers().get(COORDINATOR)?;
-    (*who == mark(probed)).then(|| answer.status().is_success())
+/// Whether the probed coordinator is the leader. `None` if a different one responded.
+pub(super) fn leads<B>(response: &http::Response<B>, probed: &Identity) -> Option<bool> {
+    let identity = response.headers().get(COORDINATOR)?;
+    (*identity == mark(probed)).then(|| response.status().is_success())
 }
 
 fn mark(Identity { name, address }: &Identity) -> String {

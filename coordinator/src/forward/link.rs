@@ -1,5 +1,5 @@
-//! Connections to the leader. A new one is first asked whether its other end leads: a request that must
-//! not be repeated is never spent on a coordinator that is starting or stands by.
+//! Connection pools to the leader. Each new connection first verifies that its peer is the leader,
+//! so that a non-repeatable request is never sent to a starting or standby coordinator.
 
 use std::net::Shutdown;
 use std::pin::Pin;
@@ -30,22 +30,22 @@ use super::envelope::{self, Kind, Proof};
 use crate::keys::Keys;
 use crate::tls::CA_FILE;
 
-/// How long it may take to connect and to be answered a probe.
+/// Timeout for connecting and for a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a silent connection is tested, and how long the answer may take.
+/// The interval and timeout of keepalive pings.
 const KEEPALIVE: Duration = Duration::from_secs(5);
-/// Requests under way on a connection from which a further one is opened. A call of gRPC has one to itself:
-/// an agent whose results the leader does not read yet must not use up the window of others.
+/// The number of in-flight requests per connection at which another one is opened. Each gRPC call
+/// gets its own, so that one agent's unread results cannot exhaust a shared flow control window.
 const HTTP_SHARE: usize = 64;
 const GRPC_SHARE: usize = 1;
-/// Connections of each sort; beyond them the least busy one is shared.
+/// Maximum connections per pool. At the limit, the least busy one is shared.
 const CONNECTIONS_MAX: usize = 256;
-/// What the leader may send ahead of one answer. A connection has room for all of its 256 streams, so that a
-/// client which does not read holds up no other.
+/// The flow control window of one response. The connection window covers all 256 streams, so that a
+/// stalled client blocks no other.
 const STREAM_WINDOW: u32 = 128 << 10;
 const CONNECTION_WINDOW: u32 = 256 * STREAM_WINDOW;
 
-/// How other coordinators are reached. Cheap to clone.
+/// Connects to other coordinators. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers {
     tls: TlsConnector,
@@ -71,7 +71,7 @@ impl Peers {
         })
     }
 
-    /// Passes where a coordinator answers at its address, whatever its role.
+    /// Succeeds if the coordinator responds at its address, in any role.
     pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<()> {
         let cut = CancellationToken::new();
         let _close = cut.drop_guard_ref();
@@ -108,7 +108,8 @@ impl Peers {
         };
         self.tasks
             .spawn("link to a coordinator", Policy::BestEffort, async move {
-                // The driver ends when no more can be asked; answers go on until the socket is shut.
+                // The driver ends when no more requests can be sent. Responses continue until the
+                // socket is shut down.
                 cut.run_until_cancelled(driver).await;
                 cut.cancelled().await;
                 let _ = socket.shutdown(Shutdown::Both);
@@ -117,11 +118,11 @@ impl Peers {
         Ok(Arc::new(connection))
     }
 
-    async fn leads(&self, connection: &Connection, who: &Identity) -> anyhow::Result<bool> {
+    async fn leads(&self, connection: &Connection, peer: &Identity) -> anyhow::Result<bool> {
         let mut probe = Request::default();
         self.proof.wrap(&mut probe, Kind::Probe);
-        let answer = connection.sender.clone().send_request(probe).await?;
-        envelope::leads(&answer, who).context("a different coordinator responded at this address")
+        let response = connection.sender.clone().send_request(probe).await?;
+        envelope::leads(&response, peer).context("a different coordinator responded at this address")
     }
 }
 
@@ -132,7 +133,7 @@ async fn in_time<T>(probe: impl Future<Output = anyhow::Result<T>>) -> anyhow::R
         .context("the request timed out")?
 }
 
-/// Each request under way holds a reference to it.
+/// Each in-flight request holds a reference, so the reference count measures the load.
 struct Connection {
     sender: SendRequest<Body>,
     cut: CancellationToken,
@@ -147,16 +148,16 @@ impl Drop for Connection {
 #[derive(Default)]
 struct Pool {
     connections: Mutex<Vec<Arc<Connection>>>,
-    /// One at a time: a burst of pings must not open a connection each.
+    /// Serializes connecting, so that a burst of pings does not open one connection each.
     connecting: tokio::sync::Mutex<()>,
 }
 
 impl Pool {
-    fn with_room(&self, share: usize) -> Option<Arc<Connection>> {
+    fn with_room(&self, max_in_flight: usize) -> Option<Arc<Connection>> {
         let mut all = self.lock();
         all.retain(|one| !one.sender.is_closed());
         let idlest = all.iter().min_by_key(|one| Arc::strong_count(one))?;
-        (Arc::strong_count(idlest) <= share || all.len() >= CONNECTIONS_MAX)
+        (Arc::strong_count(idlest) <= max_in_flight || all.len() >= CONNECTIONS_MAX)
             .then(|| Arc::clone(idlest))
     }
 
@@ -167,7 +168,7 @@ impl Pool {
     }
 }
 
-/// The way to one leader.
+/// The connections to one leader.
 pub(crate) struct Link {
     pub(crate) leader: Identity,
     peers: Peers,
@@ -187,12 +188,12 @@ impl Link {
         }
     }
 
-    /// Ends all that is under way: a dead machine does not.
+    /// Aborts all in-flight requests, which a dead peer would leave hanging.
     pub(crate) fn cut(&self) {
         self.cut.cancel();
     }
 
-    /// Ends only the connections whose other end no longer responds as the leader.
+    /// Closes only the connections whose peer no longer responds as the leader.
     pub(crate) async fn cut_stale(&self) {
         let mut connections = self.http.lock().clone();
         connections.extend(self.grpc.lock().iter().cloned());
@@ -204,12 +205,13 @@ impl Link {
         join_all(checks).await;
     }
 
-    /// Passes while the other end answers and leads.
+    /// Succeeds if the peer responds as the leader.
     pub(crate) async fn check(&self) -> anyhow::Result<()> {
         in_time(async { self.probe(&*self.connection(Kind::Probe).await?).await }).await
     }
 
-    /// The leader's answer. A request of which nothing was sent by `until` is given back.
+    /// Forwards a request. The error contains the request if none of it was sent, for example
+    /// because there was no connection by `until`.
     pub(super) async fn send(
         &self,
         mut request: Request,
@@ -223,10 +225,10 @@ impl Link {
             return Err(Some(Box::new(request)));
         };
         self.peers.proof.wrap(&mut request, kind);
-        let answer = connection.sender.clone().try_send_request(request).await;
-        let mut answer = answer.map_err(|mut error| error.take_message().map(Box::new))?;
-        *answer.version_mut() = http::Version::default();
-        Ok(answer.map(|body| {
+        let response = connection.sender.clone().try_send_request(request).await;
+        let mut response = response.map_err(|mut error| error.take_message().map(Box::new))?;
+        *response.version_mut() = http::Version::default();
+        Ok(response.map(|body| {
             Body::new(Answer {
                 body,
                 kind,
@@ -236,15 +238,15 @@ impl Link {
     }
 
     async fn connection(&self, kind: Kind) -> anyhow::Result<Arc<Connection>> {
-        let (pool, share) = match kind {
+        let (pool, max_in_flight) = match kind {
             Kind::Grpc => (&self.grpc, GRPC_SHARE),
             Kind::Http(_) | Kind::Probe => (&self.http, HTTP_SHARE),
         };
-        if let Some(open) = pool.with_room(share) {
+        if let Some(open) = pool.with_room(max_in_flight) {
             return Ok(open);
         }
         let _one = pool.connecting.lock().await;
-        if let Some(opened_meanwhile) = pool.with_room(share) {
+        if let Some(opened_meanwhile) = pool.with_room(max_in_flight) {
             return Ok(opened_meanwhile);
         }
         let new = in_time(self.peers.connect(&self.leader, &self.cut)).await?;
@@ -263,16 +265,17 @@ impl Link {
     }
 }
 
-/// A short answer with all of its body; `None` where that broke off.
-pub(super) async fn buffered(answer: Response) -> Option<Response> {
-    let (head, body) = answer.into_parts();
+/// Buffers the body of a small response. `None` if it cannot be read completely.
+pub(super) async fn buffered(response: Response) -> Option<Response> {
+    let (parts, body) = response.into_parts();
     let body = axum::body::to_bytes(body, STREAM_WINDOW as usize)
         .await
         .ok()?;
-    Some(Response::from_parts(head, body.into()))
+    Some(Response::from_parts(parts, body.into()))
 }
 
-/// The body of the leader's answer. A gRPC stream that breaks ends with `UNAVAILABLE`, which clients try again.
+/// The body of the leader's response. A broken gRPC stream ends with `UNAVAILABLE`, which clients
+/// retry.
 struct Answer {
     body: Incoming,
     kind: Kind,

@@ -1,9 +1,9 @@
-//! Where a request is answered: here while this coordinator leads, else by the leader.
+//! Dispatches requests: the leader serves them, and a standby forwards them to the leader's gRPC
+//! port. Health checks are handled locally.
 //!
-//! A standby answers health checks itself and forwards everything else to the leader's gRPC port. What was
-//! forwarded once is never forwarded again, or two coordinators with old news would send it round for
-//! ever. While nobody leads, requests wait. A request that may have reached a leader is not repeated, save
-//! a ping: that may count twice, never not at all.
+//! A request is forwarded at most once, so that coordinators with stale leader information cannot
+//! form a loop. Requests wait while there is no leader. A request that may have reached a leader is
+//! not retried, except for pings, which are delivered at least once.
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
@@ -40,26 +40,25 @@ pub(crate) use link::{Link, Peers};
 
 /// How long a request waits for a leader; agents and `curl -m 10` give up after ten seconds.
 const WAIT_MAX: Duration = Duration::from_secs(9);
-/// Between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Requests at once that wait for a leader or its answer.
+/// Maximum number of requests waiting for a leader or its response.
 const WAITING_MAX: usize = 4096;
 
 const NO_LEADER: &str = "no leader is available; try again in a few seconds";
 
-/// What a coordinator is at the moment.
+/// A coordinator's current role.
 #[derive(Clone)]
 pub(crate) enum Role {
     Leader(Arc<Services>),
     Standby(Arc<Link>),
-    /// It neither leads nor reaches a leader.
+    /// Neither the leader nor connected to one.
     Waiting {
         why: String,
         since: Time,
     },
 }
 
-/// What answers while this coordinator leads.
+/// The services that handle requests on the leader.
 pub(crate) struct Services {
     pub(crate) http: Routes,
     pub(crate) grpc: Router,
@@ -68,7 +67,7 @@ pub(crate) struct Services {
     pub(crate) forwarded: Admission,
 }
 
-/// See the module. Cheap to clone.
+/// Serves or forwards requests, depending on the role. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Dispatcher(Arc<Inner>);
 
@@ -91,9 +90,9 @@ impl Dispatcher {
         counters: Arc<HttpMetrics>,
         now: Time,
     ) -> Self {
-        let why = "the coordinator is starting".to_owned();
+        let reason = "the coordinator is starting".to_owned();
         Self(Arc::new(Inner {
-            role: watch::Sender::new(Role::Waiting { why, since: now }),
+            role: watch::Sender::new(Role::Waiting { why: reason, since: now }),
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
             hosts,
@@ -107,7 +106,7 @@ impl Dispatcher {
         self.0.role.borrow().clone()
     }
 
-    /// Waits until requests are answered; whether by another coordinator.
+    /// Waits until requests can be served, and returns whether this coordinator is a standby.
     pub(crate) async fn stands_by(&self) -> bool {
         let mut roles = self.0.role.subscribe();
         let role = roles
@@ -120,15 +119,15 @@ impl Dispatcher {
         self.0.role.send_replace(role);
     }
 
-    /// Makes requests wait; whether the reason is a new one.
-    pub(crate) fn set_waiting(&self, why: &str, now: Time) -> bool {
+    /// Makes requests wait. Returns whether the reason changed.
+    pub(crate) fn set_waiting(&self, reason: &str, now: Time) -> bool {
         let since = match self.role() {
-            Role::Waiting { why: former, .. } if former == why => return false,
+            Role::Waiting { why: former, .. } if former == reason => return false,
             Role::Waiting { since, .. } => since,
             Role::Leader(_) | Role::Standby(_) => now,
         };
         self.set_role(Role::Waiting {
-            why: why.to_owned(),
+            why: reason.to_owned(),
             since,
         });
         true
@@ -143,7 +142,7 @@ impl Dispatcher {
         let _ = self.0.identity.set(identity);
     }
 
-    /// Answers at the gRPC port: clients, and other coordinators.
+    /// Handles a request on the gRPC port, from a client or another coordinator.
     pub(crate) async fn grpc(self, mut request: Request, proof: Proof) -> Response {
         match (proof.open(&mut request), self.role()) {
             (Err(envelope::Forged), _) => (
@@ -162,18 +161,18 @@ impl Dispatcher {
             }
             (Ok(Some(kind)), _) => self.unavailable(kind),
             (Ok(None), _) => {
-                let Ok(_place) = self.0.waiting.try_acquire() else {
+                let Ok(_permit) = self.0.waiting.try_acquire() else {
                     return self.unavailable(Kind::Grpc);
                 };
-                let answer = self
+                let response = self
                     .ask_leader(request, Kind::Grpc, by_timers() + WAIT_MAX)
                     .await;
-                answer.unwrap_or_else(|| self.unavailable(Kind::Grpc))
+                response.unwrap_or_else(|| self.unavailable(Kind::Grpc))
             }
         }
     }
 
-    /// Answers at the port for metrics, where each coordinator speaks of itself alone.
+    /// Handles a request on the metrics port. These are never forwarded.
     pub(crate) async fn metrics(self, request: Request) -> Response {
         match (self.role(), request.uri().path()) {
             (Role::Leader(services), _) => services
@@ -194,10 +193,10 @@ impl Dispatcher {
     fn health(&self, path: &str) -> Option<Response> {
         let missing = match (path, self.role()) {
             ("/health/live", _) => return Some(alive().into_response()),
-            ("/health/ready", Role::Waiting { why, since }) => {
+            ("/health/ready", Role::Waiting { why: reason, since }) => {
                 // Without the database there can be no leader, so any other reason is only a symptom.
-                let why = self.0.database_error.borrow().clone().unwrap_or(why);
-                vec![format!("since {}: {why}", since.to_rfc3339())]
+                let reason = self.0.database_error.borrow().clone().unwrap_or(reason);
+                vec![format!("since {}: {reason}", since.to_rfc3339())]
             }
             ("/health/ready", _) => Vec::new(),
             _ => return None,
@@ -209,7 +208,8 @@ impl Dispatcher {
         let host = named_host(&request).unwrap_or_default();
         let is_known = self.0.hosts.allow(host);
         let path = self.0.base.inside(request.uri().path());
-        // Another name may be that of a status page, where nothing else is shown. Only the leader knows.
+        // An unknown host may be a custom domain, which serves only its status page. Only the
+        // leader knows the custom domains.
         let may_be_custom_domain = forwarded_hosts(request.headers())
             .chain([host])
             .any(|host| !self.0.hosts.allow(host) && is_name(host));
@@ -232,28 +232,28 @@ impl Dispatcher {
             }
             false => self.unavailable(kind),
         };
-        let Ok(_place) = self.0.waiting.try_acquire() else {
+        let Ok(_permit) = self.0.waiting.try_acquire() else {
             return unavailable();
         };
         if client.pings() {
             let ping = BufferedPing::read(request, &client).await;
             return self.forward_ping(&ping, client.address, until).await;
         }
-        let answer = self.ask_leader(request, kind, until).await;
-        let mut answer = answer.unwrap_or_else(unavailable);
-        answer.extensions_mut().insert(GivesWay);
-        answer
+        let response = self.ask_leader(request, kind, until).await;
+        let mut response = response.unwrap_or_else(unavailable);
+        response.extensions_mut().insert(GivesWay);
+        response
     }
 
     async fn forward_ping(&self, ping: &BufferedPing, from: IpAddr, until: Instant) -> Response {
         loop {
-            let answer = self
+            let response = self
                 .ask_leader(ping.request(), Kind::Http(from), until)
                 .await;
-            match answer.filter(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE) {
-                Some(answer) => {
-                    // A leader may die between the head of its answer and the body.
-                    if let Some(whole) = link::buffered(answer).await {
+            match response.filter(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE) {
+                Some(response) => {
+                    // The leader may fail between the response headers and the body.
+                    if let Some(whole) = link::buffered(response).await {
                         return whole;
                     }
                 }
@@ -263,7 +263,7 @@ impl Dispatcher {
         }
     }
 
-    /// Hands a request to whoever leads by `until`, once.
+    /// Sends a request to the leader at most once, waiting for one until the deadline.
     async fn ask_leader(
         &self,
         mut request: Request,
@@ -276,7 +276,7 @@ impl Dispatcher {
             match role {
                 Role::Leader(services) => return Some(services.answer(request, kind).await),
                 Role::Standby(link) => match link.send(request, kind, until).await {
-                    Ok(answer) => return Some(answer),
+                    Ok(response) => return Some(response),
                     Err(unsent) => {
                         request = *unsent?;
                         sleep(RETRY_PAUSE).await;
@@ -327,7 +327,7 @@ impl Services {
     }
 }
 
-/// Whether a Host header has a name, not an address.
+/// Whether a `Host` header contains a hostname rather than an IP address.
 fn is_name(host: &str) -> bool {
     !host.starts_with('[') && host.contains(char::is_alphabetic)
 }

@@ -1,4 +1,4 @@
-//! What a coordinator reports about its own health.
+//! Health checks and errors of a coordinator in each role.
 
 use std::convert::Infallible;
 

@@ -1,13 +1,12 @@
-//! The agents' service: sessions and backfills, between streams and the engine.
+//! The gRPC agent service, which connects session and backfill streams to the engine.
 //!
-//! A call needs `authorization: Bearer vta_…`: the token is looked up by its digest, the agent's
-//! id follows from token and name. What a session decides is
-//! [`vigilmon_common::session::coordinator`]'s; here it meets the stream (`stream`) and the
-//! engine. Results of a Backfill go to the history alone (`backfill`), so they never vote.
+//! Calls require `authorization: Bearer vta_…`. The token is looked up by its digest, and the
+//! agent's ID is derived from its token and name. `stream` drives the protocol logic of
+//! [`vigilmon_common::session::coordinator`]. `backfill` writes results only to the history, so
+//! they never vote.
 //!
-//! # What this module does not do
-//! It does not wait for Hello before a call is answered: the answer's headers would wait for the
-//! agent and the agent for them. A refusal comes as the stream's status.
+//! Response headers are sent without waiting for `Hello`, because both sides would otherwise wait
+//! for each other. A rejection is reported as the stream's status.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -31,12 +30,12 @@ use crate::api::access::agent::{AgentAccess, AgentTokenRecord};
 mod backfill;
 mod stream;
 
-/// Messages that may wait for one stream's writer: a snapshot of 10 000 monitors and a little.
+/// The capacity of a stream's outgoing queue, enough for a snapshot of 10,000 monitors.
 const OUT_QUEUE: usize = 256;
 /// How long the first message of a stream may take.
 const FIRST_MESSAGE_WAIT: Duration = Duration::from_secs(10);
 
-/// The agents' service.
+/// The implementation of the gRPC agent service.
 #[derive(Clone)]
 pub struct AgentSessions {
     inner: Arc<Service>,
@@ -49,18 +48,18 @@ struct Service {
     live: Mutex<HashMap<SessionId, Live>>,
 }
 
-/// A session that stands, as far as a Backfill cares.
+/// The parts of a live session that a backfill needs.
 #[derive(Clone)]
 struct Live {
     agent: AgentId,
     token: TokenId,
-    /// Asks the session by what results of its agent are judged.
+    /// Requests the session's result validator.
     judge: mpsc::Sender<oneshot::Sender<Judge>>,
 }
 
 impl AgentSessions {
-    /// A service to `engine`. Its sessions run on `tasks` and end, everything acked that came, when
-    /// those are asked to stop.
+    /// Creates the service. Sessions run on `tasks`. When those stop, sessions acknowledge the
+    /// received results and end.
     #[must_use]
     pub fn new(engine: impl Into<AgentAccess>, tasks: Supervisor) -> Self {
         Self {
@@ -94,7 +93,7 @@ impl Service {
     }
 
     fn fences(&self) -> MutexGuard<'_, Fences> {
-        // A panic under this lock leaves a table that is still whole.
+        // A poisoned table is still consistent.
         self.fences.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -139,8 +138,8 @@ impl AgentService for AgentSessions {
     }
 }
 
-/// The first message of a stream, in time.
-async fn first<T>(inbound: &mut Streaming<T>, what: &str) -> Result<T, Status> {
+/// Reads the first message of a stream, with a timeout.
+async fn first<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Status> {
     match tokio::time::timeout(FIRST_MESSAGE_WAIT, inbound.message()).await {
         Ok(Ok(Some(message))) => Ok(message),
         Ok(Ok(None)) => Err(Status::cancelled(
@@ -148,19 +147,19 @@ async fn first<T>(inbound: &mut Streaming<T>, what: &str) -> Result<T, Status> {
         )),
         Ok(Err(status)) => Err(status),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "{what} was not received within {}s",
+            "{expected} was not received within {}s",
             FIRST_MESSAGE_WAIT.as_secs()
         ))),
     }
 }
 
-fn refused(refusal: &Refusal) -> Status {
-    match refusal {
+fn refused(rejection: &Refusal) -> Status {
+    match rejection {
         Refusal::WrongRegion { .. } | Refusal::WrongName { .. } => {
-            error::denied(refusal.to_string(), "")
+            error::denied(rejection.to_string(), "")
         }
         Refusal::NoCommonProtocol { .. } | Refusal::Replaced => {
-            Status::failed_precondition(refusal.to_string())
+            Status::failed_precondition(rejection.to_string())
         }
     }
 }

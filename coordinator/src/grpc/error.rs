@@ -10,11 +10,11 @@ use vigilmon_common::problem::Problems;
 
 use crate::api::{ApiError, Object};
 
-/// Most fields that one status lists.
+/// Maximum number of field violations in one status.
 const FIELDS_MAX: usize = 16;
-/// Longest text about one field, in bytes.
+/// Maximum length of a field's text, in bytes.
 const FIELD_TEXT_MAX: usize = 300;
-/// Longest message of a status, in bytes.
+/// Maximum length of a status message, in bytes.
 const MESSAGE_MAX: usize = 1000;
 /// The domain of every `ErrorInfo`.
 const DOMAIN: &str = "vigilmon";

@@ -42,15 +42,15 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum number of concurrent calls on one connection.
 const STREAMS_MAX: u32 = 256;
-/// Largest header section of a call, in bytes: what the HTTP server takes may be forwarded here.
+/// Maximum header size in bytes. It must fit any request that the HTTP server forwards.
 const HEADERS_MAX: u32 = 80 * 1024;
 
 pub use crate::api::{Api, Coordinators, Enrollment, Surroundings};
 
-/// Serves agents and the public API until `stop`, then lets calls under way end.
+/// Serves agents and the public API until `stop`, then waits for in-flight calls.
 ///
 /// # Errors
-/// The server could not be made of its parts.
+/// The server could not be built.
 pub async fn serve<A, IO>(
     api: Api,
     agents: A,
@@ -63,16 +63,16 @@ where
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
     let router = router(Gateway::new(api), agents, reflection).await?;
-    let answer = move |request| {
+    let handler = move |request| {
         router
             .clone()
             .oneshot(request)
             .map(IntoResponse::into_response)
     };
-    serve_with(answer, incoming, stop).await
+    serve_with(handler, incoming, stop).await
 }
 
-/// Serves whatever `answer` answers until `stop`, then lets calls under way end.
+/// Serves requests with `answer` until `stop`, then waits for in-flight calls.
 pub(crate) async fn serve_with<F, IO>(
     answer: impl Fn(Request) -> F + Clone + Send + 'static,
     incoming: impl Stream<Item = io::Result<IO>>,
@@ -152,7 +152,7 @@ fn descriptors() -> tonic_reflection::server::Builder<'static> {
     tonic_reflection::server::Builder::configure()
         .register_encoded_file_descriptor_set(vigilmon_proto::FILE_DESCRIPTOR_SET)
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
-        // The details of errors: no service names them, so that clients would not find them.
+        // Error detail types. No service refers to them, so clients would otherwise not find them.
         .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
 }
 

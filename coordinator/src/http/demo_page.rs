@@ -1,4 +1,4 @@
-//! The demonstration: one page that shows how the regions vote on a small site, and breaks it.
+//! The demo page, which shows the regions' votes on the demo site and lets users break the site.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -26,17 +26,17 @@ use crate::api::access::demo::DemoAccess;
 use crate::demo::inbox::Inbox;
 use crate::demo::{DemoSite, UNAFFECTED_MONITORS};
 
-/// Incidents and messages that the page shows.
+/// Maximum number of incidents, and of notifications, on the page.
 const SHOWN_MAX: usize = 20;
-/// Heartbeats that the page shows, and pings of each.
+/// Maximum number of heartbeats on the page, and of pings for each.
 const HEARTBEATS_MAX: usize = 4;
 const PINGS_MAX: usize = 24;
-/// Open pages at once.
+/// Maximum number of concurrently open demo pages.
 pub const PAGES_MAX: usize = 32;
-/// The page hears of a change at most this often, and of the passing of time this often.
+/// The minimum time between updates, and the refresh interval while nothing changes.
 const QUIET: Duration = Duration::from_millis(200);
 const BEAT: Duration = Duration::from_secs(1);
-/// Only this page sends it: another site cannot without asking first, and is refused then.
+/// CSRF protection: another origin needs a CORS preflight to send this header, which fails.
 const DEED_HEADER: &str = "x-vigilmon-demo";
 
 #[derive(Clone)]
@@ -51,7 +51,7 @@ pub(crate) struct DemoPage {
     pub(crate) stop: CancellationToken,
 }
 
-/// The page and what it asks for.
+/// The routes of the page, its assets and its endpoints.
 pub(crate) fn router(demo: DemoPage) -> Router {
     Router::new()
         .route("/demo", get(page))
@@ -91,7 +91,7 @@ async fn script() -> impl IntoResponse {
     (headers, include_str!("../../assets/demo.js"))
 }
 
-/// For whom; absent: for everybody.
+/// The region to break or restore, or all regions if absent.
 #[derive(Deserialize)]
 struct Whom {
     region: Option<Region>,
@@ -99,18 +99,18 @@ struct Whom {
 
 async fn break_site(
     State(demo): State<DemoPage>,
-    Query(whom): Query<Whom>,
+    Query(query): Query<Whom>,
     headers: HeaderMap,
 ) -> Response {
-    deed(&headers, || demo.site.break_for(whom.region))
+    deed(&headers, || demo.site.break_for(query.region))
 }
 
 async fn mend_site(
     State(demo): State<DemoPage>,
-    Query(whom): Query<Whom>,
+    Query(query): Query<Whom>,
     headers: HeaderMap,
 ) -> Response {
-    deed(&headers, || demo.site.mend_for(whom.region.as_ref()))
+    deed(&headers, || demo.site.mend_for(query.region.as_ref()))
 }
 
 fn deed(headers: &HeaderMap, what: impl FnOnce()) -> Response {
@@ -125,9 +125,9 @@ fn deed(headers: &HeaderMap, what: impl FnOnce()) -> Response {
 #[derive(Serialize)]
 struct Shown {
     broken: bool,
-    /// Names of the regions that find it broken.
+    /// The display names of the regions for which the site fails.
     broken_in: Vec<String>,
-    /// The region that the page breaks it for.
+    /// The region that the page offers to break.
     one_region: Option<OneRegion>,
     site: String,
     /// Relative to the demo page.
@@ -172,7 +172,7 @@ struct HeartbeatShown {
     reason: String,
     last_ping_at: Option<Time>,
     due_at: Option<Time>,
-    /// The last, newest first.
+    /// The latest pings, newest first.
     pings: Vec<PingShown>,
 }
 
@@ -216,7 +216,7 @@ async fn state(State(demo): State<DemoPage>) -> Response {
 }
 
 async fn events(State(demo): State<DemoPage>) -> Response {
-    let Ok(place) = Arc::clone(&demo.places).try_acquire_owned() else {
+    let Ok(permit) = Arc::clone(&demo.places).try_acquire_owned() else {
         let text = "too many demo pages are open\n";
         return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     };
@@ -224,13 +224,13 @@ async fn events(State(demo): State<DemoPage>) -> Response {
         changes: demo.access.changes(),
         demo,
         first: true,
-        _place: place,
+        _place: permit,
     };
     let events = Sse::new(futures_util::stream::unfold(open, next));
     (UNBUFFERED, events.keep_alive(KeepAlive::default())).into_response()
 }
 
-/// A page that is open.
+/// The state of one page's event stream.
 struct Open {
     demo: DemoPage,
     changes: watch::Receiver<u64>,
@@ -242,7 +242,7 @@ async fn next(mut page: Open) -> Option<(Result<Event, Infallible>, Open)> {
     let stop = page.demo.stop.clone();
     let shown = stop.run_until_cancelled_owned(async move {
         if !std::mem::take(&mut page.first) {
-            // Whatever comes first: a change, or a second that makes ages wrong.
+            // Update on a change, or periodically to keep the displayed ages current.
             let _ = tokio::time::timeout(BEAT, page.changes.changed()).await;
             tokio::time::sleep(QUIET).await;
             page.changes.mark_unchanged();

@@ -6,15 +6,15 @@ use axum::extract::Request;
 use axum::http::header::HOST;
 use url::Url;
 
-/// Who sent a request, as far as the connection tells: through a proxy that is the proxy.
+/// The connection's remote address. Behind a reverse proxy, this is the proxy's.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub IpAddr);
 
-/// Marks a request that names a host of the coordinator at which it arrived.
+/// Marks a request whose host was accepted by the coordinator that first received it.
 #[derive(Clone, Copy)]
 pub(crate) struct KnownHost;
 
-/// The hosts that requests may name: `localhost`, the host of the public URL, and any IP address.
+/// The allowed hosts: `localhost`, the host of the public URL, and any IP address.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hosts {
     public: String,
@@ -30,7 +30,7 @@ impl Hosts {
         Self { public }
     }
 
-    /// Whether a Host header names one of them, whatever the port.
+    /// Whether a `Host` header is allowed, ignoring its port.
     #[must_use]
     pub fn allow(&self, header: &str) -> bool {
         let host = host_of(header);
@@ -41,7 +41,7 @@ impl Hosts {
             || host.eq_ignore_ascii_case(&self.public)
     }
 
-    /// Whether a request is for one of them, or was accepted by the standby that forwarded it.
+    /// Whether a request's host is allowed, or was accepted by the standby that forwarded it.
     pub(crate) fn allow_request(&self, request: &Request) -> bool {
         request.extensions().get::<KnownHost>().is_some()
             || named_host(request).is_some_and(|host| self.allow(host))
@@ -57,10 +57,10 @@ pub(crate) fn host_of(header: &str) -> &str {
     &header[..end.unwrap_or(header.len())]
 }
 
-/// The host that a request names, with its port.
+/// A request's host, with its port.
 pub(crate) fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
     let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
-    // HTTP/2 names the host in the URI.
+    // HTTP/2 carries the host in the URI.
     header.or_else(|| request.uri().authority().map(|a| a.as_str()))
 }
 

@@ -1,4 +1,4 @@
-//! The HTTP server: pings, the coordinator's own probes, metrics, and pages.
+//! The HTTP server: pings, health checks, metrics and web pages.
 //!
 //! Except for pings and health checks, the `Host` header must be an IP address or a known hostname.
 //! This prevents DNS rebinding, which needs a hostname that the attacker controls.
@@ -55,9 +55,9 @@ pub(crate) use serve::Admission;
 pub use serve::{HttpServer, serve};
 pub use status::PublicPages;
 
-/// How long a request may take; pages and probes are quick.
+/// Timeout for page and health check requests.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Longest request body that is read.
+/// Maximum request body size, in bytes.
 const BODY_MAX: usize = 64 * 1024;
 
 /// State of the health checks and `/metrics`.
@@ -76,7 +76,7 @@ impl Health {
     }
 }
 
-/// All pages.
+/// The router for all web pages, health checks and metrics.
 pub fn router(site: Site, demo: Option<demo::Demo>) -> Router {
     router_with_gateway(site.gateway(), site, None, demo)
 }
@@ -120,7 +120,8 @@ pub(crate) fn router_with_gateway(
         .layer(middleware::from_fn(bound_time))
 }
 
-/// Alone on a listener of its own: metrics without a token, for a network that is trusted.
+/// The router of the separate metrics listener. It requires no token, so it is for trusted
+/// networks.
 pub fn metrics_router(site: Site) -> Router {
     Router::new()
         .route("/metrics", get(metrics_text))
@@ -145,7 +146,7 @@ async fn check_host(State(hosts): State<Arc<Hosts>>, request: Request, next: Nex
     (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
-/// From the public URL's path without the slash at its end to the path with it.
+/// Redirects the base path to the same path with a trailing slash.
 async fn add_slash(uri: Uri) -> Redirect {
     let query = uri.query().map(|query| format!("?{query}"));
     Redirect::temporary(&format!("{}/{}", uri.path(), query.unwrap_or_default()))

@@ -1,13 +1,13 @@
-//! The server of pings: a request at a ping URL becomes a ping of the engine, its answer is `OK`.
+//! The ping endpoint: passes requests to ping URLs to the engine, and responds with `OK` once they
+//! are durable.
 //!
-//! Pings come from everywhere and in bursts, and a lost one is a false alarm. So they go past the
-//! pages' layers: no check of the host name (the token in the URL is the right to ping, and jobs
-//! may know us by inner names), no cookies, no bound on the body but on its time. A ping counts
-//! with any body, and also where its client goes away after sending it. It is answered when it is
-//! durable.
+//! Pings arrive in bursts from anywhere, and a lost one causes a false alert. They therefore bypass
+//! the dashboard's middleware. The host name is not checked, because the token authorizes the ping
+//! and jobs may use internal names. Cookies are not needed. A ping counts with any body, even if
+//! the client disconnects after sending it.
 //!
-//! What this module does not do: it decides nothing about heartbeats, and it logs no request: the
-//! URL is a secret.
+//! This module makes no decisions about heartbeats. It logs no requests, because the URL is a
+//! secret.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -43,9 +43,8 @@ mod call;
 pub(crate) use buffered::{BufferedPing, PingBodySize};
 use call::{Call, Ending, Whose, asks_to_create};
 
-/// How long it may take to store a ping, or to make its heartbeat; whoever hears nothing by then is told to try again.
+/// The timeout for storing a ping or creating its heartbeat. The client then receives a 503.
 const STORED_WITHIN: Duration = Duration::from_secs(10);
-/// After so many seconds a client may try again.
 const AGAIN_AFTER: HeaderValue = HeaderValue::from_static("5");
 
 const METHODS: &str = "GET, HEAD, POST, PUT";
@@ -55,7 +54,7 @@ const BAD_SLUG: &str = "invalid slug; use up to 100 lowercase letters, digits an
 const TOO_SLOW: &str = "request timed out; try again";
 const NO_SLUG: &str = "unknown heartbeat slug; add ?create=1 to create the heartbeat";
 
-/// Takes pings; cheap to clone.
+/// The handler for ping requests. Cheap to clone.
 #[derive(Clone)]
 pub struct Pings(Arc<Inner>);
 
@@ -64,62 +63,60 @@ struct Inner {
     key: SecretKey,
 }
 
-/// A ping whose head was read and found good.
+/// A ping with a valid URL and method, whose body has not been read yet.
 struct Begun {
     ping: InFlightPing,
-    /// What the path says of the job, if anything.
+    /// The signal in the path, if any.
     signal: Option<Signal>,
-    /// What the query says.
+    /// The values from the query string.
     report: Report,
     method: Method,
-    /// Whether its heartbeat was made for it.
+    /// Whether this ping created its heartbeat.
     made: bool,
 }
 
-/// How a ping counts.
 struct Counted {
-    /// Its heartbeat was made for it.
+    /// Whether this ping created its heartbeat.
     made: bool,
-    /// What it was to say and does not: a job that did well is not lost for that.
+    /// Values that could not be interpreted. They are reported, but the ping still counts.
     unclear: Vec<Unclear>,
 }
 
-/// Why a request is no ping.
+/// Why a ping was rejected.
 enum No {
-    /// Nobody's.
+    /// The URL matches no heartbeat.
     Unknown,
-    /// By a method that does not count; these do.
+    /// The method is not allowed. Contains the allowed methods.
     Method(&'static str),
     /// Malformed, or not allowed.
     Refused(StatusCode, Cow<'static, str>),
-    /// It cannot be stored now.
+    /// The ping cannot be stored now, and the client should retry.
     NotNow(Cow<'static, str>),
 }
 
 impl Pings {
-    /// Pings go to this engine; tokens of heartbeats that they make are sealed with this key.
+    /// Creates a handler for `engine`. `key` encrypts the tokens of heartbeats that pings create.
     #[must_use]
     pub fn new(engine: impl Into<PingAccess>, key: SecretKey) -> Self {
         let access = engine.into();
         Self(Arc::new(Inner { access, key }))
     }
 
-    /// Where the server says whether pings can come in.
+    /// The handle through which the server reports whether it can accept pings.
     pub(super) fn intake(&self) -> IntakeStatus {
         self.0.access.intake().clone()
     }
 
-    /// What the server counts.
     pub(super) fn counters(&self) -> Arc<HttpMetrics> {
         Arc::clone(self.0.access.http_metrics())
     }
 
-    /// Whether a request at this path is for here.
     pub(super) fn take(path: &str) -> bool {
         Call::read(path).is_some()
     }
 
-    /// Answers a request at a ping URL; `ended` when nothing more comes over its connection.
+    /// Handles a request to a ping URL. `ended` resolves when the connection can deliver no more
+    /// data.
     pub(super) async fn answer<B>(
         &self,
         request: Request<B>,
@@ -133,24 +130,25 @@ impl Pings {
         let call = Call::read(head.uri.path());
         let is_kuma = call.as_ref().is_some_and(|call| call.is_kuma);
         let done = match self.begin(&head, call).await {
-            Ok(begun) => {
+            Ok(accepted) => {
                 let mut read = body::read(body, ended).await;
                 if let Some(PingBodySize(size)) = head.extensions.get() {
                     read.size = read.size.max(*size);
                 }
-                let whole = read.whole;
-                let stored = self.store(begun, &head.headers, from, read).await;
-                (stored, whole)
+                let is_complete = read.whole;
+                let stored = self.store(accepted, &head.headers, from, read).await;
+                (stored, is_complete)
             }
-            // Who asks whether to send is told before; who sends anyway may finish, to hear why.
-            Err(no) if head.headers.contains_key(EXPECT) => (Err(no), body.is_end_stream()),
-            Err(no) => (Err(no), body::let_go(body, ended).await),
+            // With `Expect`, reject before the body is sent. Otherwise drain it, so that the client
+            // reads the error.
+            Err(error) if head.headers.contains_key(EXPECT) => (Err(error), body.is_end_stream()),
+            Err(error) => (Err(error), body::let_go(body, ended).await),
         };
-        let (result, whole) = done;
-        if let Err(no) = &result {
-            self.count(no);
+        let (result, is_complete) = done;
+        if let Err(error) = &result {
+            self.count(error);
         }
-        response(&head, result, whole, is_kuma)
+        response(&head, result, is_complete, is_kuma)
     }
 
     async fn begin(&self, head: &Parts, call: Option<Call<'_>>) -> Result<Begun, No> {
@@ -166,7 +164,7 @@ impl Pings {
             Whose::Slug { key, slug } => self.0.access.find_slug(key, slug),
             Whose::Nobody => Err(SlugRefusal::UnknownKey),
         };
-        // To who has no right here nothing else is said.
+        // Reveal nothing else to unauthorized callers.
         if found == Err(SlugRefusal::UnknownKey) {
             return Err(No::Unknown);
         }
@@ -175,19 +173,19 @@ impl Pings {
             Ending::Says(signal) => Some(signal),
             Ending::Malformed => return Err(malformed(BAD_SIGNAL)),
         };
-        let (target, made) = match (found, &call.whose) {
+        let (target, created) = match (found, &call.whose) {
             (Ok(target), _) => (target, false),
             (Err(SlugRefusal::Unknown), Whose::Slug { key, slug }) if asks_to_create(query) => {
-                let made = timeout(STORED_WITHIN, self.make(key, slug)).await;
-                made.map_err(|_| No::NotNow(TOO_SLOW.into()))??
+                let created = timeout(STORED_WITHIN, self.make(key, slug)).await;
+                created.map_err(|_| No::NotNow(TOO_SLOW.into()))??
             }
             (Err(SlugRefusal::Unknown), _) => {
                 return Err(No::Refused(StatusCode::NOT_FOUND, NO_SLUG.into()));
             }
-            (Err(refusal), _) => {
+            (Err(rejection), _) => {
                 return Err(No::Refused(
                     StatusCode::CONFLICT,
-                    refusal.to_string().into(),
+                    rejection.to_string().into(),
                 ));
             }
         };
@@ -202,11 +200,11 @@ impl Pings {
                 false => Report::of_query(query),
             },
             method,
-            made,
+            made: created,
         })
     }
 
-    /// Makes the heartbeat of a slug, unless somebody was faster.
+    /// Creates the heartbeat for a slug. The flag is `false` if it was created concurrently.
     async fn make(&self, key: &str, slug: &str) -> Result<(PingTarget, bool), No> {
         if !is_slug(slug) {
             return Err(malformed(BAD_SLUG));
@@ -217,7 +215,7 @@ impl Pings {
         };
         let text = error.to_string();
         Err(match error {
-            // By this name, or by another that has this slug.
+            // A heartbeat with this name or slug may exist by now.
             CommandError::Exists { .. } | CommandError::Invalid(_) => {
                 match self.0.access.find_slug(key, slug) {
                     Ok(target) => return Ok((target, false)),
@@ -234,7 +232,7 @@ impl Pings {
 
     async fn store(
         &self,
-        begun: Begun,
+        accepted: Begun,
         headers: &HeaderMap,
         from: IpAddr,
         read: body::Read,
@@ -242,40 +240,40 @@ impl Pings {
         let content_type = headers.get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let of_body = Report::of_body(content_type.unwrap_or_default(), &read.held);
-        let message = begun.report.message.as_ref().or(of_body.message.as_ref());
+        let message = accepted.report.message.as_ref().or(of_body.message.as_ref());
         let message = message.and_then(|text| failure_message(text));
-        let (signal, rid, unclear) = decide(begun.signal, &begun.report, of_body);
+        let (signal, rid, unclear) = decide(accepted.signal, &accepted.report, of_body);
         let excerpt = || output_excerpt(&read.held);
         let message = signal
             .is_failure()
             .then(|| message.or_else(excerpt))
             .flatten();
-        let (body, body_size) = kept(begun.report.message, &read);
+        let (body, body_size) = kept(accepted.report.message, &read);
         let request = PingRequest {
             signal,
             rid,
-            method: begun.method,
+            method: accepted.method,
             from: Some(from),
             agent: agent(headers),
             body: Some(body).filter(|kept| !kept.is_empty()),
             body_size,
             message,
         };
-        let stored = self.0.access.ping(begun.ping, request);
+        let stored = self.0.access.ping(accepted.ping, request);
         match timeout(STORED_WITHIN, stored).await {
             Ok(Ok(())) => Ok(Counted {
-                made: begun.made,
+                made: accepted.made,
                 unclear,
             }),
             Ok(Err(PingRefusal::Gone)) => Err(No::Unknown),
-            Ok(Err(refusal)) => Err(No::NotNow(refusal.to_string().into())),
+            Ok(Err(rejection)) => Err(No::NotNow(rejection.to_string().into())),
             Err(_) => Err(No::NotNow(TOO_SLOW.into())),
         }
     }
 
-    fn count(&self, no: &No) {
+    fn count(&self, error: &No) {
         let counters = self.0.access.counters();
-        match no {
+        match error {
             No::Unknown => counters.unknown.inc(),
             No::Method(_) | No::Refused(..) => counters.refused.inc(),
             No::NotNow(_) => counters.overloaded.inc(),
@@ -283,8 +281,8 @@ impl Pings {
     }
 }
 
-/// What a ping says: the path before the query, the query before the body; and a job of which none
-/// of them says anything did well.
+/// Determines the signal and run ID. The path overrides the query, which overrides the body. The
+/// default is success.
 fn decide(
     path: Option<Signal>,
     query: &Report,
@@ -293,13 +291,13 @@ fn decide(
     let signal = path.or(query.signal).or(body.signal);
     let rid = query.rid.clone().or(body.rid);
     let unclear = query.unclear.iter().copied().chain(body.unclear);
-    // What was not understood matters where nothing else decided.
+    // An unrecognized status matters only if nothing else set the signal.
     let matters = |unclear: &Unclear| unclear.is_of_run() || signal.is_none();
     let unclear = unclear.filter(matters).collect();
     (signal.unwrap_or(Signal::Success), rid, unclear)
 }
 
-/// What is kept of a body, and its size, with the message of the query as its first line.
+/// The body to store and its full size. The query's message becomes the first line.
 fn kept(message: Option<String>, read: &body::Read) -> (Bytes, u64) {
     let mut body = message.unwrap_or_default().into_bytes();
     if !body.is_empty() && !read.held.is_empty() {
@@ -324,7 +322,7 @@ fn method(of: &http::Method) -> Option<Method> {
     of.as_str().parse().ok()
 }
 
-/// What the client calls itself, as far as it is kept.
+/// The `User-Agent` header, truncated and without control characters.
 fn agent(headers: &HeaderMap) -> Box<str> {
     let Some(value) = headers.get(USER_AGENT) else {
         return Box::default();
@@ -334,23 +332,23 @@ fn agent(headers: &HeaderMap) -> Box<str> {
     plain.take(AGENT_MAX).collect::<String>().into()
 }
 
-/// The answer; a connection on which a body is still coming ends with it.
+/// Builds the response. It closes an HTTP/1 connection whose request body was not fully read.
 fn response(
     head: &Parts,
     result: Result<Counted, No>,
-    whole: bool,
+    is_complete: bool,
     is_kuma: bool,
 ) -> Response<Full<Bytes>> {
     let text = |text| Bytes::from_static(text);
     let mut allow = None;
-    let mut again = false;
+    let mut is_retryable = false;
     let (status, text) = match result {
-        Ok(counted) => {
-            let (status, word) = match counted.made {
+        Ok(stored) => {
+            let (status, word) = match stored.made {
                 false => (StatusCode::OK, "OK"),
                 true => (StatusCode::CREATED, "Created"),
             };
-            let more = counted.unclear.iter().map(|unclear| format!("; {unclear}"));
+            let more = stored.unclear.iter().map(|unclear| format!("; {unclear}"));
             (status, format!("{word}{}", more.collect::<String>()).into())
         }
         Err(No::Unknown) => (StatusCode::NOT_FOUND, text(b"not found")),
@@ -361,7 +359,7 @@ fn response(
         }
         Err(No::Refused(status, text)) => (status, text.into_owned().into()),
         Err(No::NotNow(text)) => {
-            again = true;
+            is_retryable = true;
             (StatusCode::SERVICE_UNAVAILABLE, text.into_owned().into())
         }
     };
@@ -382,10 +380,10 @@ fn response(
     if let Some(methods) = allow {
         headers.insert(ALLOW, methods);
     }
-    if again {
+    if is_retryable {
         headers.insert(RETRY_AFTER, AGAIN_AFTER);
     }
-    if !whole && head.version < Version::HTTP_2 {
+    if !is_complete && head.version < Version::HTTP_2 {
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response

@@ -1,36 +1,37 @@
-//! Whether the coordinator is ready: a list of what it still waits for.
+//! Tracks the conditions that must hold before the coordinator reports readiness.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Shared by the parts that wait and the page that tells. Stores are asked directly.
+/// The unmet conditions, shared with the readiness endpoint. That endpoint checks the stores
+/// directly.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness(Arc<Mutex<BTreeSet<String>>>);
 
 impl Readiness {
-    /// Not ready before all of these are there.
+    /// Starts with all of these conditions unmet.
     #[must_use]
-    pub fn waiting_for(what: impl IntoIterator<Item = String>) -> Self {
-        Self(Arc::new(Mutex::new(what.into_iter().collect())))
+    pub fn waiting_for(conditions: impl IntoIterator<Item = String>) -> Self {
+        Self(Arc::new(Mutex::new(conditions.into_iter().collect())))
     }
 
-    /// One of them is there.
-    pub fn there(&self, what: &str) {
+    /// Marks a condition as met.
+    pub fn there(&self, condition: &str) {
         self.0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .remove(what);
+            .remove(condition);
     }
 
-    /// One of them went away.
-    pub fn gone(&self, what: &str) {
+    /// Marks a condition as unmet.
+    pub fn gone(&self, condition: &str) {
         self.0
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .insert(what.to_owned());
+            .insert(condition.to_owned());
     }
 
-    /// What is still missing.
+    /// The unmet conditions.
     #[must_use]
     pub fn missing(&self) -> Vec<String> {
         self.0

@@ -5,15 +5,15 @@ use axum::response::IntoResponse;
 
 use crate::token;
 
-/// Has nginx pass on at once what comes bit by bit; otherwise it waits until a buffer is full.
-pub(crate) const UNBUFFERED: [(HeaderName, &str); 1] =
-    [(HeaderName::from_static("x-accel-buffering"), "no")];
+/// Disables nginx's response buffering, which would delay streamed events.
+pub(crate) const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
-/// Marks an answer after which the connection closes while places are scarce: jobs that ping need one.
+/// Marks a response that closes its connection if connection slots are scarce, to leave room for
+/// pings.
 #[derive(Clone, Copy)]
 pub(crate) struct GivesWay;
 
-/// The entity tag of a text: another text has another one.
+/// An `ETag` derived from a hash of the text.
 pub(crate) fn entity_tag(text: &str) -> String {
     let digest = token::digest(text);
     let digits = digest[..8].iter().map(|byte| format!("{byte:02x}"));

@@ -1,4 +1,4 @@
-//! Which part answers a request: a status page at its own host, a ping, or the pages.
+//! Dispatches each request to a status page's custom domain, the ping handler or the main router.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,20 +17,19 @@ pub(super) use super::GivesWay;
 use super::serve::Ping;
 use super::{Hosts, Peer, Pings, PublicPages, status};
 
-/// Answers the requests of an HTTP server.
+/// Handles the requests of an HTTP server.
 pub(crate) trait Handler: Send + Sync {
     fn answer(&self, request: Request, client: Client) -> BoxFuture<'static, Response>;
 }
 
-/// Who sent a request.
 pub(crate) struct Client {
     pub(crate) address: IpAddr,
-    /// Keeps the connection of a ping open until it is answered.
+    /// Keeps a ping's connection open until the response is ready.
     pub(super) ping: Option<Ping>,
 }
 
 impl Client {
-    /// A client whose connection is another coordinator's.
+    /// A client whose request another coordinator forwarded.
     pub(crate) const fn at(address: IpAddr) -> Self {
         Self {
             address,
@@ -42,7 +41,7 @@ impl Client {
         self.ping.is_some()
     }
 
-    /// Waits until nothing more comes of a ping.
+    /// Resolves when a ping's client stops sending. Never resolves for other requests.
     pub(super) async fn ended(&self) {
         match &self.ping {
             Some(ping) => ping.ended().await,
@@ -54,11 +53,11 @@ impl Client {
 /// See the module.
 pub(crate) struct Routes {
     pub(crate) pages: Router,
-    /// Takes requests at ping URLs, past the pages and their layers.
+    /// Handles ping URLs, bypassing the middleware of `pages`.
     pub(crate) pings: Option<Pings>,
-    /// Status pages that have a host name of their own, past all else.
+    /// Handles custom domains, which take precedence over all other routes.
     pub(crate) status_pages: Option<PublicPages>,
-    /// What may stand before all paths.
+    /// The optional prefix of all paths.
     pub(crate) base: BasePath,
 }
 
@@ -112,8 +111,8 @@ impl Handler for Routes {
         {
             let pings = pings.clone();
             return Box::pin(async move {
-                let answer = pings.answer(request, client.address, client.ended()).await;
-                answer.map(Body::new)
+                let response = pings.answer(request, client.address, client.ended()).await;
+                response.map(Body::new)
             });
         }
         request
@@ -131,7 +130,7 @@ impl Handler for Routes {
     }
 }
 
-/// What a request asks for without the path of the public URL; `None` where it has none.
+/// Strips the base path from `uri`. `None` if it has no such prefix.
 pub(super) fn without_base(uri: &Uri, base: &BasePath) -> Option<Uri> {
     let inside = base.inside(uri.path());
     if inside.len() == uri.path().len() {

@@ -1,5 +1,4 @@
-//! Connections of the HTTP server, each within bounds of time and memory: the head of a request comes
-//! in time, something goes on, or the connection ends; there is a place for so many of them.
+//! Accepts and serves HTTP connections, with timeouts, bounded buffers and a connection limit.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -43,35 +42,34 @@ use linger::Lingering;
 pub(super) use ping_connection::Ping;
 use ping_connection::{PingConnection, UnderWay};
 
-/// How long the head of a request may take, also of the first and of one that is waited for.
+/// The timeout for request headers, including the wait for the first or next request.
 const HEAD_WITHIN: Duration = Duration::from_secs(30);
-/// How long the body of a request to the pages may take, however it trickles; pings have a shorter
-/// bound of their own.
+/// The total time allowed for a request body. Pings have a shorter limit.
 const BODY_WITHIN: Duration = Duration::from_secs(30);
-/// How long no byte may come or go. A ping is answered sooner, and a page that is open hears more often.
+/// The longest time without any I/O. Ping responses and event stream keepalives come sooner.
 const IDLE_MAX: Duration = Duration::from_secs(60);
-/// How long no request may begin and no part of an answer be taken. Then a connection ends as soon
-/// as nothing is under way, and at the latest as long after.
+/// The longest time without a new request or response progress. The connection then shuts down
+/// gracefully, which may take as long again.
 const QUIET_MAX: Duration = Duration::from_secs(180);
-/// How often an HTTP/2 connection is asked whether it is still there, and how long it has to answer.
+/// The interval and timeout of HTTP/2 keepalives.
 const ALIVE_EVERY: Duration = Duration::from_secs(20);
 const ALIVE_WITHIN: Duration = Duration::from_secs(10);
-/// What of an HTTP/1 connection is kept on its way in and on its way out, so also the longest head
-/// of a request; and what of an answer is kept of an HTTP/2 stream.
+/// The size of HTTP/1 read and write buffers, which also limits request headers, and of an HTTP/2
+/// stream's send buffer.
 const BUFFER_MAX: usize = 64 << 10;
-/// What the client of an HTTP/2 connection may send before it is read, of one request and of all.
+/// The HTTP/2 flow control windows.
 const STREAM_WINDOW: u32 = 64 << 10;
 const CONNECTION_WINDOW: u32 = 256 << 10;
-/// Most requests at once over an HTTP/2 connection, and the longest head of each.
+/// The HTTP/2 limits for concurrent requests per connection and for header bytes per request.
 const STREAMS_MAX: u32 = 64;
 const STREAM_HEAD_MAX: u32 = 16 << 10;
 
-/// What is behind a listener.
+/// The handler and settings of an HTTP listener.
 pub struct HttpServer {
     pub(crate) handler: Arc<dyn Handler>,
-    /// Most connections at once.
+    /// The connection limit.
     pub places: usize,
-    /// What may stand before all paths.
+    /// The optional prefix of all paths.
     pub base: BasePath,
     pub(crate) intake: IntakeStatus,
     pub(crate) counters: Arc<HttpMetrics>,
@@ -80,7 +78,7 @@ pub struct HttpServer {
 }
 
 impl HttpServer {
-    /// What is behind a listener of a process that may have so many descriptors open.
+    /// Creates a server whose connection limit is derived from the file descriptor limit.
     #[must_use]
     pub fn new(pages: Router, pings: Option<Pings>, descriptors: u64) -> Self {
         Self::of_routes(
@@ -115,10 +113,10 @@ impl HttpServer {
     }
 }
 
-/// Serves until `stop`, then lets requests under way end.
+/// Serves until `stop`, then waits for the requests in flight.
 ///
 /// # Errors
-/// None; the type is that of every task.
+/// Never fails. The result type matches that of other tasks.
 pub async fn serve<L>(
     mut listener: L,
     server: HttpServer,
@@ -165,11 +163,11 @@ where
         };
         let counters = Arc::clone(&server.counters);
         let stream = Evictable::new(stream, slot);
-        let attended = attend(Arc::clone(&builder), stream, connection, stop.clone());
+        let serving = attend(Arc::clone(&builder), stream, connection, stop.clone());
         connections.spawn(async move {
             counters.connections.inc();
             let ended = tokio::select! {
-                ended = attended => ended,
+                ended = serving => ended,
                 never = linger::discard(to_discard) => match never {},
             };
             if let Err(error) = ended {
@@ -187,7 +185,7 @@ where
     Ok(())
 }
 
-/// Serves one connection until its end: the client's, `stop`, or that nothing goes on.
+/// Serves one connection until the client closes it, `stop` is canceled or it becomes inactive.
 async fn attend<S>(
     builder: Arc<Builder<TokioExecutor>>,
     stream: S,
@@ -199,9 +197,9 @@ where
 {
     let activity = connection.activity.clone();
     let counters = Arc::clone(&connection.counters);
-    let leave = Arc::clone(&connection.leave);
-    let patience = (activity.clone(), Arc::clone(&counters));
-    let stream = PingConnection::new(stream, connection.under_way.clone(), patience);
+    let shutdown = Arc::clone(&connection.leave);
+    let tracking = (activity.clone(), Arc::clone(&counters));
+    let stream = PingConnection::new(stream, connection.under_way.clone(), tracking);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), connection));
     tokio::select! {
         ended = connection.as_mut() => ended,
@@ -209,7 +207,7 @@ where
             connection.as_mut().graceful_shutdown();
             connection.await
         }
-        () = leave.notified() => {
+        () = shutdown.notified() => {
             connection.as_mut().graceful_shutdown();
             timeout(QUIET_MAX, connection).await?
         }
@@ -221,19 +219,19 @@ where
     }
 }
 
-/// Whether the head of a request, or a sign that the client is still there, did not come in time.
+/// Whether the request headers or a keepalive timed out.
 fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let known = error.downcast_ref::<hyper::Error>();
     known.is_some_and(hyper::Error::is_timeout)
 }
 
-/// What one connection reaches.
+/// The hyper service of one connection.
 struct Connection {
     handler: Arc<dyn Handler>,
     admission: Admission,
     places: Places,
     usage: Usage,
-    /// Whether the connection is to end after what is under way.
+    /// Requests a graceful shutdown of the connection.
     leave: Arc<Notify>,
     base: BasePath,
     peer: IpAddr,
@@ -274,23 +272,23 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
             address: self.peer,
             ping: is_ping.then(|| self.under_way.begin()),
         };
-        let leave = self.places.are_scarce().then(|| Arc::clone(&self.leave));
+        let shutdown = self.places.are_scarce().then(|| Arc::clone(&self.leave));
         let handler = Arc::clone(&self.handler);
         let admission = (!is_ping).then(|| self.admission.clone());
         Box::pin(async move {
             if let Some(admission) = admission {
                 admission.wait().await;
             }
-            let mut answer = handler.answer(request, client).await;
-            match leave.filter(|_| answer.extensions().get::<GivesWay>().is_some()) {
-                Some(leave) if version == Version::HTTP_2 => leave.notify_one(),
+            let mut response = handler.answer(request, client).await;
+            match shutdown.filter(|_| response.extensions().get::<GivesWay>().is_some()) {
+                Some(shutdown) if version == Version::HTTP_2 => shutdown.notify_one(),
                 Some(_) => {
                     let close = HeaderValue::from_static("close");
-                    answer.headers_mut().insert(CONNECTION, close);
+                    response.headers_mut().insert(CONNECTION, close);
                 }
                 None => {}
             }
-            Ok(answer.map(|body| TrackedBody::new(in_flight.attach(body), activity)))
+            Ok(response.map(|body| TrackedBody::new(in_flight.attach(body), activity)))
         })
     }
 }

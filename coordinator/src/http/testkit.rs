@@ -1,4 +1,4 @@
-//! A coordinator's engine and HTTP server in this process, reached over loopback sockets.
+//! A test fixture that runs the engine and the HTTP server in-process, on loopback sockets.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::secret::SecretKey;
 use crate::store::memory;
 use crate::token;
 
-/// Few: many clients wait for one.
+/// Low, so that tests with many clients reach it.
 pub(in crate::http) const PLACES: usize = 16;
 const PUBLIC_URL: &str = "http://127.0.0.1:8440";
-/// How long anything may take before a test fails.
+/// The timeout for every wait in a test.
 pub(in crate::http) const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(in crate::http) struct Scene {
@@ -39,7 +39,6 @@ pub(in crate::http) struct Made {
     pub(in crate::http) token: String,
 }
 
-/// What a request was answered with.
 #[derive(Debug)]
 pub(in crate::http) struct Answer {
     pub(in crate::http) status: u16,
@@ -48,7 +47,7 @@ pub(in crate::http) struct Answer {
 }
 
 impl Answer {
-    /// Reads what came over a connection: its last answer.
+    /// Parses the last response received on a connection.
     pub(in crate::http) fn read(text: &str) -> Self {
         let text = text.rsplit_once("HTTP/1.").expect("an answer").1;
         let (head, body) = text.split_once("\r\n\r\n").expect("a head");
@@ -114,7 +113,7 @@ impl Scene {
         }
     }
 
-    /// A heartbeat that wants a ping an hour, unless the draft says otherwise.
+    /// Creates a heartbeat with a one-hour interval.
     pub(in crate::http) async fn heartbeat(&self, name: &str) -> Made {
         self.heartbeat_with(name, HeartbeatDraft::default()).await
     }
@@ -125,10 +124,10 @@ impl Scene {
             every: draft.every.or(Some(Duration::from_secs(3600))),
             ..draft
         };
-        let (text, kept) = token::for_pings(&self.key);
+        let (text, stored_token) = token::for_pings(&self.key);
         let by = Actor::coordinator();
-        let made = self.engine.create_heartbeat(by, draft, kept).await;
-        let id = made.expect("a good draft").id;
+        let heartbeat = self.engine.create_heartbeat(by, draft, stored_token).await;
+        let id = heartbeat.expect("a good draft").id;
         // Pages omit a heartbeat until its owner has published its first status.
         let published = async {
             while self.engine.standing(&[id])[0].is_none() {
@@ -148,23 +147,23 @@ impl Scene {
     pub(in crate::http) async fn send(&self, request: &[u8]) -> Answer {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let (mut reader, mut writer) = stream.split();
-        let mut answer = Vec::new();
-        // A server that has heard enough may answer before all is written.
+        let mut response = Vec::new();
+        // The server may respond before the whole request is written.
         let write = async { writer.write_all(request).await };
-        let read = reader.read_to_end(&mut answer);
+        let read = reader.read_to_end(&mut response);
         let both = async { tokio::join!(write, read) };
         let (_, read) = tokio::time::timeout(PATIENCE, both).await.expect("in time");
         read.expect("an answer");
-        Answer::read(&String::from_utf8(answer).expect("text"))
+        Answer::read(&String::from_utf8(response).expect("text"))
     }
 
-    /// Asks the host of this name for a path.
+    /// Sends a GET request with this `Host` header.
     pub(in crate::http) async fn get(&self, host: &str, path: &str) -> Answer {
         let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n");
         self.send(request.as_bytes()).await
     }
 
-    /// Asks for a path without a body.
+    /// Sends a request without a body.
     pub(in crate::http) async fn ask(&self, method: &str, path: &str) -> Answer {
         let length = if method == "POST" || method == "PUT" {
             "content-length: 0\r\n"
@@ -178,8 +177,8 @@ impl Scene {
     }
 
     /// Sends a body to the ping URL of a heartbeat.
-    pub(in crate::http) async fn post(&self, made: &Made, headers: &str, body: &[u8]) -> Answer {
-        let path = format!("/ping/{}", made.token);
+    pub(in crate::http) async fn post(&self, heartbeat: &Made, headers: &str, body: &[u8]) -> Answer {
+        let path = format!("/ping/{}", heartbeat.token);
         let mut request =
             format!("POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{headers}\r\n")
                 .into_bytes();

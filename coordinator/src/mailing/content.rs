@@ -1,4 +1,4 @@
-//! The words of a subscriber email, in the page's language. They include only what the page shows.
+//! The text of a subscriber email, in the page's language. It includes only what the page shows.
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowChange};

@@ -1,4 +1,4 @@
-//! What is counted of heartbeats and their pings.
+//! Metrics of heartbeats and their pings.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -8,36 +8,33 @@ use prometheus_client::registry::Registry;
 
 use super::StatusLabel;
 
-/// See the module.
 #[derive(Default)]
 pub struct Heartbeats {
     /// Heartbeats by status, as of the scrape.
     pub by_status: Family<StatusLabel, Gauge>,
-    /// Pings, by what became of them.
     pub pings: PingCounters,
-    /// Kept bodies of pings that were dropped because all of them together were too large.
+    /// Ping bodies dropped because their total size exceeded the limit.
     pub bodies_dropped: Counter,
 }
 
 /// Labels of `vigilmon_heartbeat_pings_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 pub struct PingLabel {
-    /// What became of the ping.
     pub result: &'static str,
 }
 
-/// Pings by what became of them: each in exactly one of these, counted without a look-up.
+/// Pings by result. Each ping increments exactly one counter, without a label lookup.
 pub struct PingCounters {
     by_result: Family<PingLabel, Counter>,
-    /// Stored in a row of its own.
+    /// Stored individually.
     pub accepted: Counter,
-    /// Came faster than pings are stored one by one: counted in a row that they share.
+    /// Aggregated with others, because pings arrived too fast to store individually.
     pub thinned: Counter,
-    /// No heartbeat is known by its URL.
+    /// The URL matches no heartbeat.
     pub unknown: Counter,
-    /// Malformed, by a method that does not count, or of no single heartbeat.
+    /// Rejected, for example for a malformed URL, a disallowed method or an ambiguous slug.
     pub refused: Counter,
-    /// Could not be stored now; the client was told to try again.
+    /// Could not be stored. The client received a 503.
     pub overloaded: Counter,
 }
 

@@ -1,4 +1,4 @@
-//! What is counted of the HTTP door.
+//! Metrics of the HTTP and gRPC servers: connections, timeouts and rate limits.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -6,9 +6,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-/// See the module.
 pub struct HttpMetrics {
-    /// Requests and calls that no leader answered.
+    /// Requests that failed because no leader was available.
     pub without_leader: Counter,
     /// REST API requests that exceeded the rate limit.
     pub rate_limited: Counter,
@@ -26,18 +25,18 @@ pub struct HttpMetrics {
     pub page_password_busy: Counter,
     /// Verified readers of private status pages that were evicted from the full cache.
     pub page_password_evicted: Counter,
-    /// Connections that have a place.
+    /// Open HTTP connections.
     pub connections: Gauge,
-    /// How often the last place was taken: who connects then waits.
+    /// Times that the HTTP server reached its connection limit.
     pub full: Counter,
     by_reason: Family<EndLabel, Counter>,
-    /// Connections on which the head of a request did not come in time.
+    /// Connections whose request headers timed out.
     pub late: Counter,
-    /// Bodies of requests that did not come in time.
+    /// Request bodies that timed out.
     pub late_bodies: Counter,
-    /// Connections over which no byte came or went for too long.
+    /// Connections closed after too long without I/O.
     pub silent: Counter,
-    /// Connections over which nothing was asked or taken for too long.
+    /// Connections closed after too long without a request or response progress.
     pub quiet: Counter,
     /// Idle connections that the HTTP and metrics listeners closed at their connection limit.
     pub evicted: Counter,

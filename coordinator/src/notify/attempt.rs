@@ -1,4 +1,5 @@
-//! One attempt: the row's message to its channel's receiver, whatever kind that is.
+//! Performs one delivery attempt: renders the notification and passes it to the sender for its
+//! channel type.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::secret::SecretKey;
 use crate::smtp::{Authorities, Smtp};
 
-/// A sender for each kind of channel.
+/// The senders for all channel types.
 pub struct Senders {
     key: SecretKey,
     poster: Poster,
@@ -41,18 +42,18 @@ pub struct Untrusted {
     pub members: Vec<String>,
 }
 
-/// What goes out as one message.
+/// The outbox entries that are sent as one message.
 pub(super) struct Attempt<'a> {
-    /// At least one; several make a digest.
+    /// Never empty. Several entries form a digest.
     pub(super) rows: &'a [Row],
     pub(super) untrusted: Option<Untrusted>,
-    /// The channels that could not deliver them.
+    /// For a fallback, the names of the channels that failed to deliver.
     pub(super) copy_of: Option<String>,
     pub(super) down_now: Option<usize>,
 }
 
 impl Senders {
-    /// Senders that reach what `addresses` allows, and the relay, if there is one.
+    /// Creates the senders. `addresses` restricts HTTP channels, but not the SMTP server.
     ///
     /// # Errors
     /// TLS cannot be set up.
@@ -140,8 +141,8 @@ impl Senders {
                 "the channel changed before the digest was sent",
             ));
         }
-        let to_one = row.recipients.only.is_some();
-        if to_one && !matches!(channel.kind, ChannelKind::Email { .. }) {
+        let is_single_recipient = row.recipients.only.is_some();
+        if is_single_recipient && !matches!(channel.kind, ChannelKind::Email { .. }) {
             let why = "the channel is no longer an email channel".to_owned();
             return Ok(Attempted::withheld(why));
         }
@@ -170,21 +171,21 @@ impl Senders {
             ChannelKind::Post {
                 service, settings, ..
             } => {
-                let mut opened = Settings::default();
+                let mut decrypted = Settings::default();
                 for (name, value) in settings {
-                    opened.set(name, &self.open(value)?);
+                    decrypted.set(name, &self.open(value)?);
                 }
                 let outgoing = Outgoing {
                     message: self.message(channel, attempt)?,
                     body: (attempt.rows.len() == 1).then(|| body(row)).transpose()?,
                     key: message_key(attempt.rows),
                 };
-                poster.send(service, &opened, &outgoing, now).await
+                poster.send(service, &decrypted, &outgoing, now).await
             }
             ChannelKind::Email { to } => match &self.mailer {
                 Some(mailer) => {
                     let to = attempt.untrusted.as_ref().map_or(to, |it| &it.members);
-                    if to.is_empty() && !to_one {
+                    if to.is_empty() && !is_single_recipient {
                         let text =
                             format!("no recipient is a member of the project; {MEMBERS_REMEDY}");
                         return Err(Failure::new(FailureKind::Permanent, text));
@@ -217,7 +218,8 @@ impl Senders {
         })
     }
 
-    /// A template that fails counts as a refusal: the fallback hears at once, and it can be mended.
+    /// A template error counts as a rejection: the fallback is notified immediately, and a retry
+    /// can use a fixed template.
     fn webhook_body(
         &self,
         channel: &Channel,
@@ -271,16 +273,16 @@ impl Senders {
         }
     }
 
-    /// A secret that cannot be opened waits for the operator to bring the right key.
+    /// A decryption failure is transient, because the operator can restore the right key.
     fn unseal(&self, sealed: &Sealed) -> Result<Zeroizing<String>, Failure> {
-        let opened = self.key.unseal_text(&sealed.0);
-        opened.map_err(|error| {
+        let decrypted = self.key.unseal_text(&sealed.0);
+        decrypted.map_err(|error| {
             Failure::transient(format!("cannot decrypt the channel's secret: {error}"))
         })
     }
 }
 
-/// One damaged row must not cost the others their digest.
+/// Skips corrupt entries, so that the rest of the digest is still sent.
 fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
     let (mut bodies, mut failed) = (Vec::new(), None);
     for row in rows {

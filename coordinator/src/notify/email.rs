@@ -1,8 +1,8 @@
-//! Mail through the operator's relay: text with an HTML alternative, the first fact as subject.
+//! Sends email notifications through the operator's SMTP server, as text with an HTML alternative.
 //!
-//! The Message-ID is made of the notification's key, so a mail that is sent again after a crash is
-//! the same mail to whoever looks; the messages of one incident refer to a common root and are
-//! shown as one thread. The relay is the operator's own: the address policy does not bind it.
+//! The Message-ID is derived from the idempotency key, so a repeat after a crash is recognizable as
+//! a duplicate. The emails of one incident reference a common root and form a thread. The address
+//! policy does not apply to the SMTP server.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -18,28 +18,26 @@ use vigilmon_common::time::Time;
 
 use crate::smtp::{self, Answers, Session, Sessions, Smtp, address};
 
-/// Sends mails.
 pub(super) struct Mailer {
     sessions: Sessions,
     from: Mailbox,
     notified: Mutex<Notified>,
 }
 
-/// One receiver of a mail.
 struct Receiver {
-    /// By what it is known to the outbox.
+    /// The normalized address that identifies the recipient in the outbox.
     identity: String,
     address: Address,
 }
 
-/// What became of a mail so far: relays without SMTPUTF8 may forward to some receivers only what is
-/// plain, so that a mail can take two transactions.
+/// The combined result of up to two SMTP transactions. ASCII and UTF-8 recipients are separated,
+/// because downstream servers may lack SMTPUTF8.
 #[derive(Default)]
 struct Outcome {
     reached: usize,
     said: String,
     refusals: Vec<Refusal>,
-    /// How many of these were not refused for themselves: the whole mail failed.
+    /// How many of the rejections are due to a failed transaction, not to the recipient.
     unasked: usize,
 }
 
@@ -56,10 +54,8 @@ struct MailPage<'a> {
 }
 
 impl Mailer {
-    /// A mailer for a relay.
-    ///
     /// # Errors
-    /// TLS cannot be set up for the relay's name.
+    /// TLS cannot be set up for the SMTP server's name.
     pub(super) fn new(smtp: Smtp) -> anyhow::Result<Self> {
         let from = smtp.sender();
         let sessions = Sessions::new(smtp)?;
@@ -70,7 +66,7 @@ impl Mailer {
         })
     }
 
-    /// Sends one mail to those of a channel's receivers to whom the rows go: the same for all of them.
+    /// Sends one email for all `rows`, which must have the same recipients.
     pub(super) async fn send(&self, to: &[String], rows: &[Row], message: &Message) -> Attempted {
         let row = &rows[0];
         let receivers = match receivers(to, &row.recipients) {
@@ -90,10 +86,10 @@ impl Mailer {
         let mut outcome = Outcome::default();
         let (utf8, plain): (Vec<_>, Vec<_>) = receivers
             .into_iter()
-            .partition(|receiver| address::needs_utf8(&receiver.address));
+            .partition(|recipient| address::needs_utf8(&recipient.address));
         for group in [plain, utf8].iter().filter(|group| !group.is_empty()) {
-            let answers = self.send_to(&mut session, group, rows, message).await;
-            outcome.add(group, answers);
+            let replies = self.send_to(&mut session, group, rows, message).await;
+            outcome.add(group, replies);
         }
         session.leave().await;
         outcome.attempted()
@@ -121,7 +117,7 @@ impl Mailer {
         match attempted.answer {
             Answer::Delivered => return,
             Answer::ByReceiver { mut refusals, .. } => {
-                refusals.retain(|refusal| !refusal.is_final());
+                refusals.retain(|rejection| !rejection.is_final());
                 due.retain(|it| refusals.iter().any(|one| one.receiver == it.identity));
             }
             Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => {}
@@ -132,7 +128,7 @@ impl Mailer {
         }
     }
 
-    /// Sends the mail to receivers that can share a transaction.
+    /// Sends the email to recipients that can share a transaction.
     async fn send_to(
         &self,
         session: &mut Session<'_>,
@@ -144,9 +140,9 @@ impl Mailer {
         let mut all = addresses.iter().chain([&self.from.email]);
         if all.any(address::needs_utf8) && !session.takes_utf8() {
             let failure = Failure::new(FailureKind::Permanent, smtp::NEEDS_UTF8);
-            let refused = (0..to.len()).map(|place| (place, failure.clone()));
+            let rejected = (0..to.len()).map(|index| (index, failure.clone()));
             return Ok(Answers {
-                refused: refused.collect(),
+                refused: rejected.collect(),
                 taken: None,
             });
         }
@@ -162,7 +158,7 @@ impl Mailer {
         let domain = self.from.email.domain();
         // The date is the same in every attempt.
         let mut mail = smtp::message::builder(&self.from, &message.title, row.created_at, &key);
-        // Mail programs show what is about one thing together.
+        // Lets email clients thread the messages of one incident or warning.
         mail = match &row.subject {
             _ if rows.len() > 1 => mail,
             RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
@@ -189,21 +185,21 @@ impl Mailer {
 }
 
 impl Outcome {
-    fn add(&mut self, to: &[Receiver], answers: Result<Answers, Failure>) {
-        let refused = match answers {
-            Ok(answers) => {
-                if let Some(said) = answers.taken {
-                    self.reached += to.len() - answers.refused.len();
-                    self.said = said;
+    fn add(&mut self, to: &[Receiver], replies: Result<Answers, Failure>) {
+        let rejected = match replies {
+            Ok(replies) => {
+                if let Some(reply) = replies.taken {
+                    self.reached += to.len() - replies.refused.len();
+                    self.said = reply;
                 }
-                answers.refused
+                replies.refused
             }
             Err(failure) => {
                 self.unasked += to.len();
                 (0..to.len()).map(|at| (at, failure.clone())).collect()
             }
         };
-        let refusals = refused.into_iter().map(|(at, failure)| Refusal {
+        let refusals = rejected.into_iter().map(|(at, failure)| Refusal {
             receiver: to[at].identity.clone(),
             failure,
         });
@@ -213,7 +209,7 @@ impl Outcome {
     fn attempted(mut self) -> Attempted {
         let reached = self.reached;
         if reached == 0 && self.unasked == self.refusals.len() {
-            // The relay took no mail at all: that is told of it, not of each receiver.
+            // Every transaction failed, so report one server failure instead of one per recipient.
             if let Some(first) = self.refusals.pop() {
                 return Attempted::failed(first.failure);
             }
@@ -221,12 +217,12 @@ impl Outcome {
         if reached > 0 && self.refusals.is_empty() {
             return Attempted::delivered(format!("accepted by the SMTP server: {}", self.said));
         }
-        let told = Refusal::told(&self.refusals);
+        let summary = Refusal::told(&self.refusals);
         let detail = match reached {
-            0 => told,
+            0 => summary,
             _ => {
                 let all = reached + self.refusals.len();
-                format!("accepted for {reached} of {all} recipients; rejected for {told}")
+                format!("accepted for {reached} of {all} recipients; rejected for {summary}")
             }
         };
         Attempted {
@@ -239,12 +235,12 @@ impl Outcome {
     }
 }
 
-/// The number of recipients to whom a row goes.
+/// The number of recipients of an outbox entry.
 pub(super) fn recipient_count(to: &[String], recipients: &Recipients) -> usize {
     receivers(to, recipients).map_or(0, |receivers| receivers.len())
 }
 
-/// Those of a channel's receivers to whom a row goes.
+/// The channel's recipients that an outbox entry applies to.
 fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, String> {
     let mut receivers = Vec::new();
     for text in to {
@@ -252,11 +248,11 @@ fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, St
             .parse()
             .map_err(|_| format!("`{text}` is not a valid email address"))?;
         let identity = address::identity(&address);
-        let is_meant = match &recipients.only {
+        let is_included = match &recipients.only {
             Some(only) => *only == identity,
             None => !recipients.without.contains(&identity),
         };
-        if is_meant {
+        if is_included {
             let address = address::wire_form(&address);
             receivers.push(Receiver { identity, address });
         }

@@ -1,7 +1,7 @@
-//! How the engine wakes the worker: without ever waiting for it.
+//! The queue through which the engine wakes the worker without blocking.
 //!
-//! What does not fit into the mailbox is not lost: it was committed before it was handed over, and
-//! the worker reads the outbox from the store instead.
+//! An overflow loses nothing. Entries are committed before they are queued, so the worker reloads
+//! the outbox from the store.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,9 +11,9 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::notify::row::Row;
 
-/// Commits of the engine that may wait for the worker.
+/// The maximum number of queued events.
 const MAILBOX_MAX: usize = 1024;
-/// How long the worker may take to say what waits.
+/// The timeout for listing pending entries.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Wakes the worker; cheap to clone.
@@ -23,7 +23,7 @@ pub struct Sender {
     pub(super) missed: Arc<Missed>,
 }
 
-/// What the worker is woken by.
+/// The worker's end of the queue.
 #[derive(Debug)]
 pub struct Mailbox {
     pub(super) events: mpsc::Receiver<Event>,
@@ -36,44 +36,44 @@ pub(super) enum Event {
     ChannelSaved(ChannelId),
     SilenceEnded,
     HoldsChanged(Vec<IncidentId>),
-    /// Somebody asks what waits for a channel.
+    /// A request for a channel's pending entries.
     Waiting(ChannelId, oneshot::Sender<Vec<Waiting>>),
 }
 
-/// A row that is not settled yet.
+/// A pending outbox entry.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Waiting {
-    /// The row as it was last saved.
+    /// The entry as last saved, with the time of its next attempt.
     pub row: Row,
-    /// What its message says first.
+    /// The notification's title.
     pub subject: String,
-    /// Whether it is being tried right now.
+    /// Whether a delivery attempt is in progress.
     pub in_flight: bool,
 }
 
-/// That something did not fit into the mailbox.
+/// Signals that the queue overflowed.
 #[derive(Debug, Default)]
 pub(super) struct Missed {
     any: AtomicBool,
     wake: Notify,
 }
 
-/// A way to wake a worker, and the worker's end of it.
+/// Creates both ends of the queue.
 #[must_use]
 pub fn channel() -> (Sender, Mailbox) {
     let (sender, receiver) = mpsc::channel(MAILBOX_MAX);
-    let missed = Arc::new(Missed::default());
+    let overflow = Arc::new(Missed::default());
     let mailbox = Mailbox {
         events: receiver,
-        missed: Arc::clone(&missed),
+        missed: Arc::clone(&overflow),
     };
     let events = sender;
-    (Sender { events, missed }, mailbox)
+    (Sender { events, missed: overflow }, mailbox)
 }
 
 impl Sender {
-    /// These rows were committed. After some did not fit none goes through until the worker has
-    /// read the store: what comes later must not overtake them.
+    /// Queues committed entries. After an overflow, nothing is queued until the worker reloads the
+    /// store, so that entries stay in order.
     pub fn added(&self, rows: Vec<Row>) {
         if !self.missed.any.load(Ordering::Acquire) {
             self.send(Event::Added(rows));
@@ -85,7 +85,7 @@ impl Sender {
         self.send(Event::SilenceEnded);
     }
 
-    /// Dependencies may no longer hold the waiting rows of these incidents.
+    /// Dependencies may no longer hold the pending entries of these incidents.
     pub fn holds_changed(&self, incidents: Vec<IncidentId>) {
         self.send(Event::HoldsChanged(incidents));
     }
@@ -95,14 +95,13 @@ impl Sender {
         self.send(Event::ChannelSaved(id));
     }
 
-    /// What waits for a channel, the row that is due first in front; `None` when the worker does
-    /// not answer.
+    /// A channel's pending entries, earliest first. `None` if the worker does not respond.
     pub async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
-        let (reply, answer) = oneshot::channel();
-        let ask = self.events.send(Event::Waiting(channel, reply));
+        let (reply, response) = oneshot::channel();
+        let request = self.events.send(Event::Waiting(channel, reply));
         tokio::time::timeout(ANSWER_WITHIN, async {
-            ask.await.ok()?;
-            answer.await.ok()
+            request.await.ok()?;
+            response.await.ok()
         })
         .await
         .ok()?
@@ -116,7 +115,7 @@ impl Sender {
 }
 
 impl Missed {
-    /// Waits until something did not fit.
+    /// Waits for an overflow and clears the flag.
     pub(super) async fn wait(&self) {
         while !self.any.swap(false, Ordering::AcqRel) {
             self.wake.notified().await;

@@ -1,13 +1,13 @@
-//! The notifier: takes outbox rows to their receivers and keeps what became of them.
+//! The notifier: delivers outbox entries and records the outcomes.
 //!
 //! ```text
-//! engine ── commit ──► outbox (store) ◄── outcomes ── worker ──► webhook, chat, mail, inbox
-//!        └─ wake ───────────────────────────────────►┘
+//! engine ── commit ──► outbox (store) ◄── outcomes ── worker ──► webhook, chat, email, inbox
+//!    └─ wake ───────────────────────────────────────────►┘
 //! ```
 //!
-//! What is tried when is decided by `vigilmon_common::notify::delivery`; the worker owns that
-//! machine, holds the attempts, and saves their outcomes before it acts on them. The notifier sees
-//! the outbox and asks for channels through [`Channels`]; it knows neither engine nor servers.
+//! The state machine in `vigilmon_common::notify::delivery` schedules the attempts. The worker owns
+//! it, runs the attempts, and saves their outcomes before acting on them. The notifier reads the
+//! outbox and looks up channels through [`Channels`]. It does not depend on the engine or servers.
 
 mod attempt;
 mod email;

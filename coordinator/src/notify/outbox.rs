@@ -1,4 +1,4 @@
-//! The outbox as the notifier sees it: the one part of the notifier that knows the stores.
+//! Loads and commits outbox entries. No other part of the notifier accesses the stores.
 
 use std::sync::Arc;
 
@@ -7,16 +7,14 @@ use vigilmon_common::notify::row::Row;
 
 use crate::store::{self, DeliveryRecord, HistoryRecord, StateStore, StoreError};
 
-/// Where rows wait.
 pub(super) struct Outbox(pub(super) Arc<dyn StateStore>);
 
 impl Outbox {
-    /// Every stored row.
     pub(super) async fn load(&self) -> Result<Vec<Row>, StoreError> {
         self.0.rows().await
     }
 
-    /// Saves all changes and what is to be told of them, or nothing; durable when it returns.
+    /// Commits the changes and their delivery records atomically and durably.
     pub(super) async fn commit(
         &self,
         changes: Vec<Change>,

@@ -1,9 +1,9 @@
 //! Sends the HTTP requests of webhooks and services.
 //!
-//! The address guard sits where names become addresses: a name is resolved, denied addresses are
-//! dropped, and the connection is made to what is left, so that no second look-up can lead
-//! elsewhere. Addresses written in the URL itself are judged before. No redirects, no proxies of
-//! the environment, a bounded answer. Requests through the configured proxy are in `tunnel`.
+//! The address policy is enforced in the resolver, which drops denied addresses, so DNS rebinding
+//! cannot bypass it. IP addresses in the URL are checked beforehand. Redirects and proxy
+//! environment variables are ignored, and the response size is limited. Requests through the
+//! configured proxy are in `tunnel`.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -28,15 +28,16 @@ mod tunnel;
 use failure::{LookupError, denied_failure};
 
 const USER_AGENT: &str = concat!("Vigilmon/", env!("CARGO_PKG_VERSION"));
-/// How long a receiver may take, from the look-up of its name to the end of its answer. Standard
-/// Webhooks recommends 15 to 30 seconds.
+/// The timeout from DNS lookup to the end of the response. Standard Webhooks recommends 15 to 30
+/// seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// How much of an answer is read, so that the connection can serve again; the rest is dropped.
+/// How many bytes of a response are read, so that the connection can be reused. The rest is
+/// dropped.
 const ANSWER_MAX: usize = 16 * 1024;
-/// Idle connections kept per receiver: all attempts that share a commit are idle during it.
+/// Idle connections kept per host. All attempts that share a commit are idle during it.
 const IDLE_MAX: usize = 64;
 
-/// Posts JSON to receivers.
+/// The HTTP client for notifications.
 pub(super) struct Poster {
     client: Client,
     policy: Arc<AddressPolicy>,
@@ -45,7 +46,7 @@ pub(super) struct Poster {
 }
 
 impl Poster {
-    /// A poster that reaches what the policy allows.
+    /// Creates a client that is restricted by `policy`.
     ///
     /// # Errors
     /// TLS cannot be set up.
@@ -92,7 +93,8 @@ impl Poster {
         Self { proxy, ..self }
     }
 
-    /// Posts a message to a service, and once more where that says that the receiver has moved.
+    /// Sends a notification to a service, and retries once if the response reports that the
+    /// destination has moved.
     pub(super) async fn send(
         &self,
         service: &Service,
@@ -100,20 +102,20 @@ impl Poster {
         outgoing: &Outgoing,
         now: Time,
     ) -> Attempted {
-        let (mut met, moved) = self.send_once(service, settings, outgoing, now).await;
+        let (mut outcome, moved) = self.send_once(service, settings, outgoing, now).await;
         if let Some((name, value)) = moved {
             let mut settings = settings.clone();
             settings.set(name, &value);
-            (met, _) = self.send_once(service, &settings, outgoing, now).await;
-            met.detail = format!(
+            (outcome, _) = self.send_once(service, &settings, outgoing, now).await;
+            outcome.detail = format!(
                 "{}; the {name} has moved: set `{name}` to {value}",
-                met.detail
+                outcome.detail
             );
         }
-        if let (Answer::Delivered, Some(caveat)) = (&met.answer, service.caveat) {
-            met.detail = format!("{}; {caveat}", met.detail);
+        if let (Answer::Delivered, Some(caveat)) = (&outcome.answer, service.caveat) {
+            outcome.detail = format!("{}; {caveat}", outcome.detail);
         }
-        met
+        outcome
     }
 
     async fn send_once(
@@ -123,7 +125,7 @@ impl Poster {
         outgoing: &Outgoing,
         now: Time,
     ) -> (Attempted, Option<(&'static str, String)>) {
-        let mut met =
+        let mut outcome =
             Attempted::skipped(format!("this event type is not sent to {}", service.title));
         let mut moved = None;
         let requests = (service.requests)(settings, outgoing);
@@ -137,35 +139,35 @@ impl Poster {
             service::Method::Post => Method::POST,
             service::Method::Put => Method::PUT,
         };
-        for (taken, request) in requests.into_iter().enumerate() {
+        for (index, request) in requests.into_iter().enumerate() {
             let answer = |reply: &Reply| {
                 moved = (service.moved)(reply);
                 let reply = reply.without_link_of(&outgoing.message);
                 (service.answer)(settings, &reply.without_credentials(&credentials))
             };
             let request = self.request(method.clone(), &request.url, headers.clone(), request.body);
-            met = self.attempt(request, now, answer).await;
+            outcome = self.attempt(request, now, answer).await;
             // A test triggers an alert and resolves it. A widened incident does the reverse.
-            if taken > 0
+            if index > 0
                 && service.opens_alert.is_some()
-                && let Answer::Failed(failure) = &mut met.answer
+                && let Answer::Failed(failure) = &mut outcome.answer
             {
                 failure.text += if is_test {
                     "; the test alert is still open: resolve it manually"
                 } else {
                     "; the previous alert was resolved, but the new one is not open yet"
                 };
-                met.detail.clone_from(&failure.text);
+                outcome.detail.clone_from(&failure.text);
             }
-            if met.answer != Answer::Delivered {
-                return (met, moved);
+            if outcome.answer != Answer::Delivered {
+                return (outcome, moved);
             }
         }
-        (met, None)
+        (outcome, None)
     }
 
-    /// Posts a body as it is. `answer` says what the reply means. Without a reply the failure does
-    /// not say the URL, which may be a secret.
+    /// Posts `body` unchanged. `answer` classifies the response. Errors omit the URL, which may be
+    /// a secret.
     pub(super) async fn post(
         &self,
         url: &str,
@@ -236,14 +238,14 @@ impl Poster {
                 false => denied_failure(&denied),
             })?;
         let request = self.client.request(method, url).header(CONTENT_TYPE, JSON);
-        // These replace what is set so far.
+        // These override the default headers.
         let request = request.headers(headers).body(body);
         request
             .build()
             .map_err(|error| failure::of_request(&error, None))
     }
 
-    /// Addresses in the URL itself are never looked up, so the guard does not see them.
+    /// Checks an IP address in the URL, which never reaches the resolver.
     fn check_literal(&self, url: &Url) -> Result<(), Denied> {
         let address = match url.host() {
             Some(url::Host::Ipv4(v4)) => IpAddr::V4(v4),
@@ -269,7 +271,7 @@ fn service_headers(service: &Service, credentials: &[Header]) -> Result<HeaderMa
     Ok(headers)
 }
 
-async fn read(mut response: Response, now: Time, within: Duration) -> Reply {
+async fn read(mut response: Response, now: Time, time_limit: Duration) -> Reply {
     let status = response.status().as_u16();
     let wait = response.headers().get(RETRY_AFTER);
     let wait = wait.and_then(|value| retry_after(value.to_str().ok()?, now));
@@ -282,8 +284,8 @@ async fn read(mut response: Response, now: Time, within: Duration) -> Reply {
             body.extend_from_slice(&chunk[..chunk.len().min(room)]);
         }
     };
-    // The status counts; a body that breaks off or never ends changes nothing.
-    let _ = tokio::time::timeout(within, read_body).await;
+    // The status decides the outcome, even if the body is cut off or never ends.
+    let _ = tokio::time::timeout(time_limit, read_body).await;
     Reply {
         status,
         retry_after: wait,
@@ -291,7 +293,7 @@ async fn read(mut response: Response, now: Time, within: Duration) -> Reply {
     }
 }
 
-/// Resolves names to allowed addresses alone.
+/// A resolver that returns only allowed addresses.
 struct Guard(Arc<AddressPolicy>);
 
 impl Resolve for Guard {
@@ -305,14 +307,14 @@ impl Resolve for Guard {
             let found = tokio::net::lookup_host((name.as_str(), 0)).await;
             let found = found.map_err(|_| LookupError::Unresolved(name.as_str().to_owned()))?;
             let mut allowed: Vec<SocketAddr> = Vec::new();
-            let mut refused = None;
+            let mut last_denied = None;
             for address in found {
                 match policy.check(address.ip()) {
                     Ok(()) => allowed.push(address),
-                    Err(denied) => refused = Some(denied),
+                    Err(denied) => last_denied = Some(denied),
                 }
             }
-            match refused {
+            match last_denied {
                 Some(denied) if allowed.is_empty() => Err(LookupError::Denied(denied).into()),
                 _ => Ok(Box::new(allowed.into_iter()) as Addrs),
             }

@@ -1,5 +1,5 @@
-//! What the delivery log is told: each attempt, and of a settled row all that sending it again
-//! takes.
+//! Builds the delivery log's records. An entry's final record also contains the data needed to
+//! resend it.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use vigilmon_common::time::Time;
 use super::worker::Finished;
 use crate::store::{DeliveryRecord, DeliveryResult, KeptMessage, RefusalRecord};
 
-/// Longest subject that is kept, in characters.
+/// The maximum length of a stored subject, in characters.
 const SUBJECT_MAX: usize = 200;
-/// Longest body that is kept, in bytes: a usual one has about a thousand.
+/// The maximum size of a stored body, in bytes. A typical one has about 1,000.
 const BODY_MAX: usize = 16 * 1024;
 
-/// What the delivery log is told of a commit: the attempt that led to it, and rows that were
-/// settled without one.
+/// The records for a commit: the finished attempt, and entries that reached a final state without
+/// one.
 pub(super) fn records(
     changes: &[Change],
     finished: Option<&Finished>,
@@ -67,18 +67,18 @@ fn refusals(answer: &Answer) -> Vec<RefusalRecord> {
         Answer::ByReceiver { refusals, .. } => refusals.as_slice(),
         Answer::Delivered | Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => &[],
     };
-    let record = |refusal: &Refusal| RefusalRecord {
-        receiver: refusal.receiver.clone(),
-        detail: refusal.failure.text.clone(),
-        is_final: refusal.is_final(),
+    let record = |rejection: &Refusal| RefusalRecord {
+        receiver: rejection.receiver.clone(),
+        detail: rejection.failure.text.clone(),
+        is_final: rejection.is_final(),
     };
     refusals.iter().map(record).collect()
 }
 
-/// What the row's message says first.
+/// The title of an entry's notification.
 pub(super) fn subject(row: &Row) -> String {
     if row.body.is_empty() {
-        // Its message is made when it is due, from the incident as it stands then.
+        // The notification is built when it is due, from the incident's state at that time.
         return match row.purpose {
             Purpose::Reminder(n) => format!("reminder {n}"),
             _ => "escalation step".to_owned(),

@@ -1,4 +1,4 @@
-//! Receivers on real sockets for the tests of this module.
+//! A mock webhook server and fixtures for the notifier's tests.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -22,10 +22,9 @@ use vigilmon_runtime::clock::{Stopwatch, SystemClock};
 
 use crate::secret::SecretKey;
 
-/// How long a test waits for what must happen.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Waits until `what` gives something.
+/// Polls until `what` returns a value, and panics on timeout.
 pub(super) async fn wait_for<T>(name: &str, mut what: impl FnMut() -> Option<T>) -> T {
     let watch = Stopwatch::start();
     loop {
@@ -41,7 +40,7 @@ pub(super) fn now() -> Time {
     SystemClock::shared().now()
 }
 
-/// A request as it arrived.
+/// A recorded request.
 #[derive(Clone, Debug)]
 pub(super) struct Received {
     pub(super) path: String,
@@ -49,7 +48,7 @@ pub(super) struct Received {
     pub(super) body: Bytes,
 }
 
-/// How a receiver answers its next request; without a plan with 204.
+/// A scripted response. Without one, the server responds with 204.
 #[derive(Clone, Debug)]
 pub(super) struct Planned {
     pub(super) status: u16,
@@ -72,7 +71,7 @@ impl Planned {
 #[derive(Clone, Debug, Default)]
 struct Desk(Arc<Mutex<(VecDeque<Planned>, Vec<Received>)>>);
 
-/// An HTTP server that keeps what it gets.
+/// An HTTP server that records its requests.
 pub(super) struct Receiver {
     pub(super) address: SocketAddr,
     desk: Desk,
@@ -83,13 +82,13 @@ impl Receiver {
     pub(super) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let desk = Desk::default();
-        let router = Router::new().fallback(answer).with_state(desk.clone());
+        let state = Desk::default();
+        let router = Router::new().fallback(answer).with_state(state.clone());
         let mut task = JoinSet::new();
         task.spawn(async move { axum::serve(listener, router).await.unwrap() });
         Self {
             address,
-            desk,
+            desk: state,
             _task: task,
         }
     }
@@ -108,20 +107,20 @@ impl Receiver {
 }
 
 async fn answer(
-    State(desk): State<Desk>,
+    State(state): State<Desk>,
     uri: axum::http::Uri,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
     let path = uri.to_string();
     let planned = {
-        let mut desk = desk.0.lock().unwrap();
-        desk.1.push(Received {
+        let mut state = state.0.lock().unwrap();
+        state.1.push(Received {
             path,
             headers,
             body,
         });
-        desk.0.pop_front().unwrap_or_else(|| Planned::status(204))
+        state.0.pop_front().unwrap_or_else(|| Planned::status(204))
     };
     tokio::time::sleep(planned.after).await;
     let status = StatusCode::from_u16(planned.status).unwrap();
@@ -167,7 +166,7 @@ pub(super) fn webhook_channel(n: u8, url: &str) -> Channel {
     channel(n, kind)
 }
 
-/// A row about an incident's beginning. Of each `id` another incident.
+/// An `incident.opened` outbox entry. Each `id` has a different incident.
 pub(super) fn row(id: u64, channel: u8) -> Row {
     use vigilmon_common::id::IncidentId;
     use vigilmon_common::notify::row::RowSubject;

@@ -15,7 +15,7 @@ use super::attempt::{Attempt, Senders, Untrusted};
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Senders {
-    /// Sends all rows concurrently, and retries transient failures until `limit` has passed.
+    /// Sends all entries concurrently, and retries transient failures until `limit` has passed.
     /// Failures are only logged.
     pub async fn send_unstored(
         &self,

@@ -1,4 +1,4 @@
-//! Webhooks: signed POSTs by the Standard Webhooks specification.
+//! Sends webhooks, signed according to the Standard Webhooks specification.
 
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use standardwebhooks::{
@@ -10,7 +10,7 @@ use vigilmon_common::time::Time;
 
 use super::post::Poster;
 
-/// Posts a body under its key. The body is sent as it is: its signature is over these bytes.
+/// Posts `body` with the idempotency key `key`. The signature covers its exact bytes.
 pub(super) async fn send(
     poster: &Poster,
     url: &str,
@@ -24,14 +24,14 @@ pub(super) async fn send(
         Ok(signed) => headers.extend(signed),
         Err(failure) => return Attempted::failed(failure),
     }
-    // What a receiver of one's own answers may hold anything: it is not repeated.
+    // A webhook's response may contain anything, so errors do not quote it.
     let answer = |reply: &Reply| reply.answer("");
     poster
         .post(url, headers, body.to_owned(), now, answer)
         .await
 }
 
-/// A header of the user's.
+/// Parses a custom header.
 pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
     let header = name.parse().ok().zip(value.parse().ok());
     header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a custom header is malformed"))

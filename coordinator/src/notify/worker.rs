@@ -1,9 +1,8 @@
-//! The worker: owns the outbox machine, holds attempts and timers around it.
+//! The task that owns the delivery state machine and runs its attempts and timers.
 //!
-//! One loop: something happens, the machine says what follows, the changes are committed, and only
-//! then the rest is done. If a commit fails the worker ends, and with it the process: the machine
-//! would be ahead of the disk. Rows that the engine could not hand over, because the mailbox was
-//! full, are read from the store instead; none is lost.
+//! For each event, it commits the machine's changes before performing the other effects. A failed
+//! commit stops the worker and the process, because the machine would be ahead of the store. If the
+//! mailbox overflows, the worker reloads the entries from the store.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -32,21 +31,21 @@ use crate::metrics::Metrics;
 use crate::store::postgres::Lease;
 use crate::store::{DeliveryRecord, StateStore};
 
-/// Longest sleep, so that a wall clock that was set does not hold a row back for long.
+/// Limits how long a wall clock change can delay an entry.
 const SLEEP_MAX: Duration = Duration::from_secs(30);
-/// How long attempts under way may go on when the coordinator stops.
+/// How long attempts in flight may continue during shutdown.
 const DRAIN: Duration = Duration::from_millis(1500);
 
-/// Most waiting rows that are told at once.
+/// The maximum number of pending entries in one response.
 const WAITING_MAX: usize = 1000;
 
-/// What the notifier asks of the part that owns the channels.
+/// The notifier's interface to the component that owns the channels.
 #[async_trait]
 pub trait Channels: Send + Sync {
-    /// A channel as it stands.
+    /// The current settings of a channel.
     fn channel(&self, id: ChannelId) -> Option<Channel>;
 
-    /// How many monitors and heartbeats are down, where that is known.
+    /// The number of monitors and heartbeats that are down, if known.
     fn down_now(&self) -> Option<usize> {
         None
     }
@@ -76,39 +75,35 @@ pub trait Channels: Send + Sync {
     /// Returns emails that were reserved but not sent to the quota.
     async fn refund_emails(&self, _channel: &Channel, _emails: u32, _reserved_at: Time) {}
 
-    /// A number for a new row.
+    /// Allocates an ID for a new outbox entry.
     fn next_row(&self) -> u64;
 
-    /// The receiver wants nothing any more: the channel is to be switched off.
+    /// Disables a channel whose destination no longer accepts notifications.
     async fn disable(&self, id: ChannelId, why: String);
 
-    /// The channel fails, and how; `None`: it works. May be told twice.
+    /// Reports a channel's error, or its recovery with `None`. May be called twice.
     async fn failing(&self, id: ChannelId, how: Option<String>);
 
     /// A notification was skipped or given up, so its incident must not hold those of dependents on
     /// that channel. May be called twice.
     async fn undelivered(&self, _row: &Row) {}
 
-    /// A step is due: whoever owns its incident decides on it, stores the row as it then is, and
-    /// brings it to the outbox like a new one.
+    /// Reports that an escalation step is due. The incident's owner evaluates it, stores the
+    /// updated entry and queues it like a new one.
     async fn step_due(&self, row: Row);
 }
 
-/// What a worker works with.
+/// The dependencies of a worker.
 pub struct Options {
-    /// Where rows wait.
+    /// The store that contains the outbox.
     pub outbox: Arc<dyn StateStore>,
-    /// Who knows the channels.
     pub channels: Arc<dyn Channels>,
-    /// How to send.
     pub senders: Senders,
-    /// By which it decides.
     pub clock: SharedClock,
-    /// What it counts.
     pub metrics: Arc<Metrics>,
 }
 
-/// See the module.
+/// The task that delivers notifications from the outbox.
 pub struct Worker {
     machine: Delivery,
     steps: ClockSteps,
@@ -116,12 +111,12 @@ pub struct Worker {
     metrics: Arc<Metrics>,
     shared: Arc<Shared>,
     attempts: JoinSet<Finished>,
-    /// Which rows each attempt carries.
+    /// The IDs of the outbox entries in each attempt.
     rows: HashMap<Id, Vec<u64>>,
     lease: Option<Arc<Lease>>,
 }
 
-/// What attempts need.
+/// The state shared with the attempt tasks.
 struct Shared {
     channels: Arc<dyn Channels>,
     senders: Senders,
@@ -137,7 +132,6 @@ pub(super) struct Finished {
 }
 
 impl Worker {
-    /// A worker that has not begun.
     #[must_use]
     pub fn new(options: Options) -> Self {
         Self {
@@ -156,12 +150,13 @@ impl Worker {
         }
     }
 
-    /// Sends only while this lease holds: after it, another coordinator sends the same rows.
+    /// Restricts sending to while this lease is held. Afterward, another coordinator sends the same
+    /// entries.
     pub(crate) fn under(self, lease: Option<Arc<Lease>>) -> Self {
         Self { lease, ..self }
     }
 
-    /// Takes up what the store holds and works until `stop`.
+    /// Loads the outbox and delivers notifications until `stop`.
     ///
     /// # Errors
     /// The store failed.
@@ -172,7 +167,7 @@ impl Worker {
     ) -> anyhow::Result<()> {
         self.load().await?;
         loop {
-            let nap = self.nap();
+            let delay = self.nap();
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return self.drain().await,
@@ -188,7 +183,7 @@ impl Worker {
                     let inputs = self.landed(ended);
                     self.apply_all(inputs).await?;
                 }
-                () = tokio::time::sleep(nap) => self.apply(Input::Tick).await?,
+                () = tokio::time::sleep(delay) => self.apply(Input::Tick).await?,
             }
         }
     }
@@ -202,24 +197,25 @@ impl Worker {
             );
         }
         self.apply(Input::Added(rows)).await?;
-        // That news may have been lost, with a crash or a full mailbox.
+        // This event may have been lost in a crash or a mailbox overflow.
         self.apply(Input::SilenceEnded).await
     }
 
-    /// What is in the mailbox is in the store as well.
+    /// Recovers from an overflow. Queued entries can be discarded, because they are also in the
+    /// store.
     async fn reload(&mut self, mailbox: &mut Mailbox) -> anyhow::Result<()> {
         tracing::warn!("notifier fell behind, reloading the outbox from the store");
         let mut saved = Vec::new();
-        let mut asked = Vec::new();
+        let mut queries = Vec::new();
         while let Ok(event) = mailbox.events.try_recv() {
             match event {
                 Event::Added(_) | Event::SilenceEnded | Event::HoldsChanged(_) => {}
                 Event::ChannelSaved(id) => saved.push(id),
-                Event::Waiting(id, reply) => asked.push((id, reply)),
+                Event::Waiting(id, reply) => queries.push((id, reply)),
             }
         }
         self.load().await?;
-        for (id, reply) in asked {
+        for (id, reply) in queries {
             self.tell_waiting(id, reply);
         }
         for id in saved {
@@ -228,7 +224,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Whoever asked may have gone meanwhile.
+    /// Replies with a channel's pending entries. The requester may already be gone.
     fn tell_waiting(&self, channel: ChannelId, reply: oneshot::Sender<Vec<Waiting>>) {
         let mut waiting: Vec<Waiting> = self
             .machine
@@ -256,7 +252,7 @@ impl Worker {
         wait.unwrap_or(SLEEP_MAX).min(SLEEP_MAX)
     }
 
-    /// This attempt and all others that have ended by now: they share a commit.
+    /// Collects `first` and all other finished attempts, so that they share a commit.
     fn landed(
         &mut self,
         first: Result<(Id, Finished), JoinError>,
@@ -315,7 +311,7 @@ impl Worker {
     /// Decides, commits, and only then acts.
     async fn apply_all(&mut self, inputs: Vec<(Input, Option<Finished>)>) -> anyhow::Result<()> {
         let effects = self.decide(inputs).await?;
-        // Attempts first: the engine may be busy with something large.
+        // Start the attempts first, because the calls to the engine below may be slow.
         let alone = effects.attempts.into_iter().map(|row| vec![row]);
         for rows in alone.chain(effects.digests) {
             let ids = rows.iter().map(|row| row.id).collect();
@@ -339,14 +335,15 @@ impl Worker {
         let channels = Arc::clone(&self.shared.channels);
         let mut ids = || channels.next_row();
         let mut effects = Effects::default();
-        // Of several changes to one row the last counts.
+        // The last change to an entry wins.
         let mut changes = BTreeMap::new();
         let mut log = Vec::new();
         let clock_set = clock_set.map(|by| (Input::ClockSet(by), None));
         for (input, finished) in clock_set.into_iter().chain(inputs) {
             let mut more = self.machine.on(input, now, &mut ids);
             log.extend(records(&more.changes, finished.as_ref(), now));
-            // Before the commit, because a settled row is not attempted again after a crash.
+            // Before the commit, because an entry in a final state is not attempted again after a
+            // crash.
             for change in &more.changes {
                 if let Some(row) = undelivered(change, finished.as_ref()) {
                     channels.undelivered(row).await;
@@ -377,8 +374,8 @@ impl Worker {
         }
     }
 
-    /// Attempts under way may end; nothing new begins. What is cut off is made again after the
-    /// next start, under the same key.
+    /// Lets attempts in flight finish, and starts no new ones. Interrupted attempts are repeated
+    /// after a restart, with the same idempotency key.
     async fn drain(mut self) -> anyhow::Result<()> {
         if self.lease.as_ref().is_some_and(|lease| !lease.holds()) {
             return Ok(());
@@ -430,7 +427,7 @@ impl Worker {
     }
 }
 
-/// The row of a change, if it was given up or its attempt sent nothing.
+/// The entry of a change, if it was given up or its attempt sent nothing.
 fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'a Row> {
     let (Change::Save(row) | Change::Settle(row)) = change else {
         return None;
@@ -443,12 +440,12 @@ fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'
     is_undelivered.then_some(row)
 }
 
-/// Sends one row, or several of one channel as a digest.
+/// Sends one entry, or several entries of one channel as a digest.
 async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
     let row = &rows[0];
     let at = shared.clock.now();
     let watch = Stopwatch::start();
-    let met = match shared.channels.channel(row.channel) {
+    let outcome = match shared.channels.channel(row.channel) {
         None => Attempted::withheld("the channel was removed".to_owned()),
         Some(Channel {
             disabled: Some(why),
@@ -465,27 +462,27 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
                     .flatten(),
             };
             let (channels, senders) = (&*shared.channels, &shared.senders);
-            let mut met = within_email_limit(channels, senders, &channel, &attempt, at).await;
+            let mut outcome = within_email_limit(channels, senders, &channel, &attempt, at).await;
             if is_digest {
-                met.detail = format!(
+                outcome.detail = format!(
                     "{} (in a digest of {} notifications)",
-                    met.detail,
+                    outcome.detail,
                     rows.len()
                 );
             }
-            log(&channel, row, &met, watch.elapsed());
-            met
+            log(&channel, row, &outcome, watch.elapsed());
+            outcome
         }
     };
     Finished {
         rows: rows.iter().map(|row| row.id).collect(),
         at,
         took: watch.elapsed(),
-        met,
+        met: outcome,
     }
 }
 
-/// The names of the channels that could not deliver these rows themselves.
+/// The names of the failed channels for which these entries are fallbacks.
 fn copies_of(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
     let origin = |row: &Row| match row.purpose {
         Purpose::Fallback(of) => Some(of),
@@ -497,20 +494,20 @@ fn copies_of(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-fn log(channel: &Channel, row: &Row, met: &Attempted, took: Duration) {
+fn log(channel: &Channel, row: &Row, outcome: &Attempted, took: Duration) {
     let elapsed_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     let attempt = row.attempts + 1;
     let (channel, key, event) = (&channel.name, &row.key, &row.event);
-    match &met.answer {
+    match &outcome.answer {
         Answer::Delivered => {
             tracing::info!(%channel, key, event, attempt, elapsed_ms, "notification sent");
         }
         Answer::ByReceiver { reached: true, .. } => {
-            let refused = &met.detail;
+            let refused = &outcome.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, refused, "notification partially sent");
         }
         Answer::Failed(_) | Answer::ByReceiver { .. } => {
-            let error = &met.detail;
+            let error = &outcome.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, error, "notification not sent");
         }
         Answer::Withheld(why) | Answer::Skipped(why) => {

@@ -1,4 +1,5 @@
-//! The layers on each other: for each setting the flag, else the file, else the default.
+//! Merges and validates the settings. A flag overrides the config file, which overrides the
+//! default.
 
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -24,7 +25,7 @@ use crate::smtp::{Authorities, Hello, Smtp};
 use crate::store::postgres::DatabaseUrl;
 use crate::tls::Certificate;
 
-/// Most shard owners: as many as there are shards.
+/// The maximum number of shard owners, which is the number of shards.
 const OWNERS_MAX: usize = 64;
 /// The same as in the hosted Vigilmon API.
 const API_RATE_DEFAULT: &str = "60";
@@ -82,7 +83,7 @@ fn settings(
     let names = all_over("--grpc-names", &flags.grpc_names, names);
     let grpc_names = parse::server_names(&names, &mut problems);
     let metrics = file.text_under("--metrics", &daemon.metrics, "metrics.listen");
-    let metrics = metrics.map(|given| parse::address(&given, &mut problems));
+    let metrics = metrics.map(|setting| parse::address(&setting, &mut problems));
     let public_url = file.text_under("--public-url", &flags.public_url, "public_url");
     let public_url =
         public_url.and_then(|url| public_url::parse(&url.value, &url.place, &mut problems));
@@ -91,7 +92,7 @@ fn settings(
     let allow = all_over("--allow-net", &flags.allow_net, allow);
     let allow_net = networks::parse(&allow, &mut problems);
     let mut proxy = proxy::read(&flags.proxy, &flags.no_proxy, &mut file, &mut problems);
-    let remote_dns = file.truth("proxy.remote_dns").map(|given| given.value);
+    let remote_dns = file.truth("proxy.remote_dns").map(|setting| setting.value);
     proxy.remote_dns = flags.proxy_remote_dns.or(remote_dns).unwrap_or(false);
     let ca_file = file.path_under(
         "--channel-ca-file",
@@ -104,7 +105,7 @@ fn settings(
     let http_certificate = certificate("http", http_files, &mut file, &mut problems);
     let grpc_files = [&daemon.grpc_tls_cert_file, &daemon.grpc_tls_key_file];
     let grpc_certificate = certificate("grpc", grpc_files, &mut file, &mut problems);
-    let reflection = file.truth("grpc.reflection").map(|given| given.value);
+    let reflection = file.truth("grpc.reflection").map(|setting| setting.value);
     let problems_before_smtp = problems.as_slice().len();
     let smtp = smtp(daemon, &mut file, &mut problems);
     let lacks_smtp = smtp.is_none() && problems.as_slice().len() == problems_before_smtp;
@@ -114,10 +115,10 @@ fn settings(
     let keys = file.path_under("--keys", &flags.keys, "keys_dir");
     let provision = file.path_under("--provision", &flags.provision, "provision_dir");
     let advertise = file.text_under("--advertise", &flags.advertise, "grpc.advertise");
-    let advertise = advertise.map(|given| parse::host_and_port(&given, &mut problems));
+    let advertise = advertise.map(|setting| parse::host_and_port(&setting, &mut problems));
     let alive = alive(flags, &mut file).map_err(|found| problems.extend(found));
     let hold = file.text_under("--flap-hold", &flags.flap_hold, "decisions.flap_hold");
-    let hold = hold.and_then(|given| flap_hold(given, &mut problems));
+    let hold = hold.and_then(|setting| flap_hold(setting, &mut problems));
     let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
@@ -127,10 +128,10 @@ fn settings(
     let owners = owners(flags.owners, &mut problems);
     problems.extend(file.finish());
     let options = Options {
-        data: data.map_or_else(|| PathBuf::from(DATA_DEFAULT), |given| given.value),
+        data: data.map_or_else(|| PathBuf::from(DATA_DEFAULT), |setting| setting.value),
         store: store.unwrap_or_default(),
-        keys: keys.map(|given| given.value),
-        provision: provision.map(|given| given.value),
+        keys: keys.map(|setting| setting.value),
+        provision: provision.map(|setting| setting.value),
         allow_missing_history: flags.allow_missing_history,
         min_free_space: min_free_space.unwrap_or_default(),
         store_alert_after,
@@ -172,8 +173,8 @@ fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> 
 fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Option<NonZeroU32> {
     let in_file = file.number("api.rate");
     let flag = flags.api_rate.clone();
-    let given = flag.map(|rate| Given::flag("--api-rate", rate)).or(in_file);
-    let Given { value, place } = or("--api-rate", given, API_RATE_DEFAULT);
+    let setting = flag.map(|rate| Given::flag("--api-rate", rate)).or(in_file);
+    let Given { value, place } = or("--api-rate", setting, API_RATE_DEFAULT);
     let rate = scalar::count(&value);
     if rate.is_none() {
         let remedy = "use the number of requests per minute, such as 600, or 0 for no limit";
@@ -183,12 +184,12 @@ fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Opti
 }
 
 fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Option<MinFree> {
-    let given = file.text_under(
+    let setting = file.text_under(
         "--min-free-space",
         &flags.min_free_space,
         "store.min_free_space",
     );
-    let Given { value, place } = given?;
+    let Given { value, place } = setting?;
     let parsed = value.parse::<MinFree>().map_err(|error| {
         let message = format!("`{value}` is not a valid amount");
         problems.add(place, message, error.to_string());
@@ -198,8 +199,8 @@ fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -
 
 fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Duration {
     let flag = "--store-alert-after";
-    let given = file.text_under(flag, &flags.store_alert_after, "store.alert_after");
-    let Given { value, place } = or(flag, given, "1m");
+    let setting = file.text_under(flag, &flags.store_alert_after, "store.alert_after");
+    let Given { value, place } = or(flag, setting, "1m");
     let delay = duration::parse(&value).unwrap_or_default();
     // A shorter delay would report an ordinary failover.
     if !(10..=86_400).contains(&delay.as_secs()) {
@@ -209,8 +210,8 @@ fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems
     delay
 }
 
-fn owners(given: Option<usize>, problems: &mut Problems) -> usize {
-    let owners = given.unwrap_or(1);
+fn owners(setting: Option<usize>, problems: &mut Problems) -> usize {
+    let owners = setting.unwrap_or(1);
     if !(1..=OWNERS_MAX).contains(&owners) {
         let remedy = format!("use 1 to {OWNERS_MAX}");
         problems.add("--owners", format!("{owners} is out of range"), remedy);
@@ -218,8 +219,8 @@ fn owners(given: Option<usize>, problems: &mut Problems) -> usize {
     owners
 }
 
-fn or(flag: &str, given: Option<Given<String>>, default: &str) -> Given<String> {
-    given.unwrap_or_else(|| Given::flag(flag, default.to_owned()))
+fn or(flag: &str, setting: Option<Given<String>>, default: &str) -> Given<String> {
+    setting.unwrap_or_else(|| Given::flag(flag, default.to_owned()))
 }
 
 fn logging(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> Logging {
@@ -230,17 +231,17 @@ fn logging(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -
         problems.add(filter.place, error.to_string(), "");
     }
     let format = file.text_under("--log-format", &flags.log_format, "log.format");
-    let format = format.map(|given| parse::format(&given, problems));
+    let format = format.map(|setting| parse::format(&setting, problems));
     Logging {
         filter: filter.value,
         format: format.unwrap_or(Format::Text),
     }
 }
 
-/// The regions, and how people call some of them. A flag replaces the file's list; names that the
-/// file has for regions still hold.
+/// The regions and their display names. The flag replaces the file's list, but the file's display
+/// names still apply.
 fn regions(
-    given: &[String],
+    input: &[String],
     file: &mut Settings,
     problems: &mut Problems,
 ) -> (Vec<Region>, Vec<(Region, String)>) {
@@ -248,7 +249,7 @@ fn regions(
     let mut names = Vec::new();
     for section in file.each("regions") {
         let shown = file.text(&format!("{section}.display_name"));
-        let shown = shown.and_then(|given| display_name(given, problems));
+        let shown = shown.and_then(|input| display_name(input, problems));
         match file.text(&format!("{section}.name")) {
             Some(name) => {
                 names.extend(Region::parse(&name.value).ok().zip(shown));
@@ -261,20 +262,20 @@ fn regions(
         }
     }
     let in_file = parse::regions(&texts, problems);
-    if given.is_empty() {
+    if input.is_empty() {
         return (in_file, names);
     }
-    let regions = parse::regions(&all_over("--regions", given, Vec::new()), problems);
+    let regions = parse::regions(&all_over("--regions", input, Vec::new()), problems);
     names.retain(|(region, _)| regions.contains(region));
     (regions, names)
 }
 
-fn display_name(given: Given<String>, problems: &mut Problems) -> Option<String> {
-    match name::display_name(&given.value) {
+fn display_name(setting: Given<String>, problems: &mut Problems) -> Option<String> {
+    match name::display_name(&setting.value) {
         Ok(name) => Some(name),
         Err(error) => {
-            let message = format!("`{}` is not a valid display name", given.value);
-            problems.add(given.place, message, error.to_string());
+            let message = format!("`{}` is not a valid display name", setting.value);
+            problems.add(setting.place, message, error.to_string());
             None
         }
     }
@@ -288,8 +289,8 @@ fn certificate(
 ) -> Option<Certificate> {
     let [cert, key] = ["cert", "key"].map(|part| {
         let flag = format!("--{server}-tls-{part}-file");
-        let given = flags[usize::from(part == "key")];
-        file.path_under(&flag, given, &format!("{server}.tls_{part}_file"))
+        let setting = flags[usize::from(part == "key")];
+        file.path_under(&flag, setting, &format!("{server}.tls_{part}_file"))
     });
     match (cert, key) {
         (None, None) => None,
@@ -329,8 +330,8 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     let from = file.text_under("--smtp-from", &flags.smtp_from, "smtp.from");
     let hello = file.text_under("--smtp-hello", &flags.smtp_hello, "smtp.hello");
     let authorities = file.path_under("--smtp-ca-file", &flags.smtp_ca_file, "smtp.ca_file");
-    let given = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
-    let url = match secret_url("smtp", "SMTP server", given, file) {
+    let setting = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
+    let url = match secret_url("smtp", "SMTP server", setting, file) {
         Ok(Some(url)) => url,
         Err(found) => {
             problems.extend(found);
@@ -349,13 +350,13 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     };
     let sender = from.as_ref().map(|from| from.value.as_str());
     let parsed = Smtp::parse(&Secret::new(url.value), sender.unwrap_or_default());
-    // What else is wrong is said at once.
+    // Validate these even if the URL is invalid, to report all errors together.
     let authorities = authorities.and_then(|file| read_authorities(file, "SMTP server", problems));
     let hello = hello.and_then(|hello| relay_hello(hello, problems));
     match parsed {
         Ok(smtp) => Some(smtp.greet_as(hello).trust(authorities.unwrap_or_default())),
         Err(found) => {
-            let of_sender = from.map_or_else(|| "--smtp-from".to_owned(), |from| from.place);
+            let sender_source = from.map_or_else(|| "--smtp-from".to_owned(), |from| from.place);
             for Problem {
                 field,
                 message,
@@ -363,8 +364,8 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
                 ..
             } in found.as_slice()
             {
-                let of_url = field == crate::smtp::URL_FIELD;
-                let place = if of_url { &url.place } else { &of_sender };
+                let is_url_problem = field == crate::smtp::URL_FIELD;
+                let place = if is_url_problem { &url.place } else { &sender_source };
                 problems.add(place.as_str(), message.as_str(), remedy.as_str());
             }
             None
@@ -388,30 +389,30 @@ fn sign_up(flags: &Flags, lacks_smtp: bool, file: &mut Settings, problems: &mut 
     true
 }
 
-fn relay_hello(given: Given<String>, problems: &mut Problems) -> Option<Hello> {
-    match Hello::parse(&given.value) {
+fn relay_hello(setting: Given<String>, problems: &mut Problems) -> Option<Hello> {
+    match Hello::parse(&setting.value) {
         Some(hello) => Some(hello),
         None => {
-            let message = format!("`{}` is not a valid hostname", given.value);
+            let message = format!("`{}` is not a valid hostname", setting.value);
             let remedy =
                 "use a hostname such as vigilmon.example.org, or an address such as [192.0.2.1]";
-            problems.add(given.place, message, remedy);
+            problems.add(setting.place, message, remedy);
             None
         }
     }
 }
 
 fn read_authorities(
-    given: Given<PathBuf>,
+    setting: Given<PathBuf>,
     server: &str,
     problems: &mut Problems,
 ) -> Option<Authorities> {
-    match Authorities::read(&given.value) {
+    match Authorities::read(&setting.value) {
         Ok(authorities) => Some(authorities),
         Err(why) => {
             let remedy =
                 format!("specify the PEM file of the CA that signed the {server}'s certificate");
-            problems.add(given.place, why, remedy);
+            problems.add(setting.place, why, remedy);
             None
         }
     }
@@ -454,12 +455,12 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
             "use a URL that starts with https:// or http://",
         );
     }
-    let given = or("--alive-every", every, "1m");
-    let every = duration::parse(&given.value).unwrap_or_default();
+    let setting = or("--alive-every", every, "1m");
+    let every = duration::parse(&setting.value).unwrap_or_default();
     if !(1..=86_400).contains(&every.as_secs()) {
         problems.add(
-            given.place,
-            format!("`{}` is not a valid interval", given.value),
+            setting.place,
+            format!("`{}` is not a valid interval", setting.value),
             "use 1s to 1d, such as 1m",
         );
     }
@@ -469,7 +470,8 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
     }))
 }
 
-/// A URL that may hold a password: `url` or `url_file` of a section, or a flag or that flag with `-file`.
+/// Reads a URL that may contain a password, from `flag`, its `-file` variant, or the section's
+/// `url` or `url_file`.
 fn secret_url(
     section: &str,
     of: &str,
@@ -484,13 +486,13 @@ fn secret_url(
     let url_file = url_file
         .clone()
         .map(|path| Given::flag(&format!("{flag}-file"), path));
-    // A flag of either sort goes over the file's setting of either sort.
-    let given = match (url, url_file) {
+    // Either flag overrides both keys of the config file.
+    let setting = match (url, url_file) {
         (None, None) => in_file,
-        given => given,
+        setting => setting,
     };
     let mut problems = Problems::none();
-    match given {
+    match setting {
         (url, None) => return Ok(url),
         (Some(url), Some(path)) => problems.add(
             url.place,
@@ -501,7 +503,7 @@ fn secret_url(
             Ok(value) => return Ok(Some(Given { value, place })),
             Err(error) => {
                 let message = match path.to_string_lossy() {
-                    // It would show the password.
+                    // Do not repeat the value, which may contain a password.
                     text if text.contains("://") => "is a URL, not a file".to_owned(),
                     text => format!("cannot read {text}: {error}"),
                 };
@@ -517,12 +519,12 @@ fn secret_url(
 }
 
 fn on_damage(file: &mut Settings, problems: &mut Problems) {
-    if let Some(given) = file.text("store.on_damage")
-        && given.value != "stop"
+    if let Some(setting) = file.text("store.on_damage")
+        && setting.value != "stop"
     {
-        let message = format!("unknown value `{}`", given.value);
+        let message = format!("unknown value `{}`", setting.value);
         problems.add(
-            given.place,
+            setting.place,
             message,
             "use stop, which aborts startup if a store is corrupt",
         );

@@ -1,4 +1,4 @@
-//! The sorts of values that options have, each from what users write.
+//! Parsers for setting values: addresses, regions, certificate names and the log format.
 
 use std::net::SocketAddr;
 
@@ -8,18 +8,18 @@ use vigilmon_common::server_names::{self, GIVEN_MAX};
 use vigilmon_runtime::settings::Given;
 use vigilmon_runtime::telemetry::Format;
 
-pub(super) fn address(given: &Given<String>, problems: &mut Problems) -> SocketAddr {
-    given.value.parse().unwrap_or_else(|_| {
+pub(super) fn address(setting: &Given<String>, problems: &mut Problems) -> SocketAddr {
+    setting.value.parse().unwrap_or_else(|_| {
         let remedy = "use an IP address and port, such as 127.0.0.1:8440 or [::]:8440";
-        let message = format!("`{}` is not a valid listen address", given.value);
-        problems.add(given.place.as_str(), message, remedy);
+        let message = format!("`{}` is not a valid listen address", setting.value);
+        problems.add(setting.place.as_str(), message, remedy);
         SocketAddr::from(([127, 0, 0, 1], 0))
     })
 }
 
-/// Where others connect; `https://` may stand before it, as in the settings of agents.
-pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> String {
-    let text = given
+/// Parses an advertised address. An `https://` prefix is allowed, as in the agent's settings.
+pub(super) fn host_and_port(setting: &Given<String>, problems: &mut Problems) -> String {
+    let text = setting
         .value
         .trim()
         .trim_start_matches("https://")
@@ -29,10 +29,10 @@ pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> S
     if !is_host || !matches!(port.parse::<u16>(), Ok(1..)) {
         let message = format!(
             "`{}` is not an address that other coordinators can connect to",
-            given.value
+            setting.value
         );
         problems.add(
-            given.place.as_str(),
+            setting.place.as_str(),
             message,
             "use a host and port, such as 10.0.0.5:8441",
         );
@@ -40,7 +40,7 @@ pub(super) fn host_and_port(given: &Given<String>, problems: &mut Problems) -> S
     text.to_owned()
 }
 
-/// Region ids; each once.
+/// Parses region IDs and rejects duplicates.
 pub(crate) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<Region> {
     let mut regions: Vec<Region> = Vec::new();
     for Given { value: text, place } in texts {
@@ -59,7 +59,7 @@ pub(crate) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<R
     regions
 }
 
-/// Names for the certificate.
+/// Parses the additional names for the gRPC certificate.
 pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> Vec<String> {
     let mut names = Vec::new();
     for Given { value: text, place } in texts {
@@ -81,13 +81,13 @@ pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> 
     names
 }
 
-pub(super) fn format(given: &Given<String>, problems: &mut Problems) -> Format {
-    match given.value.as_str() {
+pub(super) fn format(setting: &Given<String>, problems: &mut Problems) -> Format {
+    match setting.value.as_str() {
         "text" => Format::Text,
         "json" => Format::Json,
         other => {
             let message = format!("`{other}` is not a valid log format");
-            problems.add(given.place.as_str(), message, "use text or json");
+            problems.add(setting.place.as_str(), message, "use text or json");
             Format::Text
         }
     }

@@ -1,7 +1,7 @@
-//! Mail addresses: as a relay takes them, and when two are the same.
+//! Normalizes email addresses for sending and comparison.
 //!
-//! Domains outside ASCII go out in their ASCII form (IDNA), which every relay takes. What stands
-//! before the `@` has no such form: it needs a relay that offers SMTPUTF8 (RFC 6531).
+//! Non-ASCII domains are sent in their IDNA form, which every server accepts. A non-ASCII local
+//! part has no such form, and requires SMTPUTF8 (RFC 6531).
 
 use lettre::Address;
 use url::Host;
@@ -13,19 +13,19 @@ pub(crate) fn wire_form(address: &Address) -> Address {
         Ok(Host::Domain(ascii)) if !domain.is_ascii() => {
             Address::new(address.user(), ascii).unwrap_or_else(|_| address.clone())
         }
-        // An address in brackets is one already.
+        // An IP address literal is already ASCII.
         Ok(_) | Err(_) => address.clone(),
     }
 }
 
-/// Whether only relays with SMTPUTF8 take it. Of an address in its wire form.
+/// Whether an address in wire form requires SMTPUTF8.
 pub(crate) fn needs_utf8(address: &Address) -> bool {
     let text: &str = address.as_ref();
     !text.is_ascii()
 }
 
-/// By what a receiver is known: the same for all ways to write an address. A mailbox that differs
-/// from another by case alone exists in theory only.
+/// The canonical form that identifies a recipient. It ignores case, because mailboxes are not
+/// case-sensitive in practice.
 pub(crate) fn identity(address: &Address) -> String {
     let address = wire_form(address);
     let text: &str = address.as_ref();

@@ -1,4 +1,4 @@
-//! The operator's mail relay, as a URL names it.
+//! The SMTP server's settings, and the parser for its URL.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::Path;
@@ -17,26 +17,25 @@ use vigilmon_runtime::tls;
 use super::address::wire_form;
 use super::priority::Priority;
 
-/// The ports by convention: of mail that is encrypted from the start, of mail that asks for it, of
-/// plain relays.
+/// The default ports for implicit TLS, STARTTLS and plaintext.
 const PORT_WRAPPED: u16 = 465;
 const PORT_SUBMISSION: u16 = 587;
 const PORT_PLAIN: u16 = 25;
 
-/// How the way to the relay is protected.
+/// The TLS mode of the SMTP connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Encryption {
-    /// TLS from the first byte (`smtps://`).
+    /// Implicit TLS (`smtps://`).
     Wrapped,
-    /// TLS asked for, and nothing sent without it.
+    /// Mandatory STARTTLS.
     Required,
-    /// TLS where the relay offers it.
+    /// STARTTLS if the server offers it.
     Opportunistic,
-    /// None: for a relay on this machine or a trusted network.
+    /// Plaintext, for a server on this machine or a trusted network.
     None,
 }
 
-/// The operator's mail relay and the sender of all mails.
+/// The SMTP server and the sender of all emails.
 #[derive(Clone, Debug)]
 pub struct Smtp {
     relay: Relay,
@@ -47,11 +46,11 @@ pub struct Smtp {
     pub(super) priority: Priority,
 }
 
-/// How this machine names itself to the relay.
+/// The client name sent in `EHLO`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hello(String);
 
-/// Certificates of authorities.
+/// Additional trusted CA certificates.
 #[derive(Clone, Debug, Default)]
 pub struct Authorities(Vec<CertificateDer<'static>>);
 
@@ -63,19 +62,18 @@ struct Relay {
     user: Option<(String, Secret)>,
 }
 
-/// What problems with the relay's URL are called; others are the sender's.
+/// The field name of problems with the URL. All other problems concern the sender.
 pub const URL_FIELD: &str = "VIGILMON_SMTP_URL";
 const URL_REMEDY: &str = "use smtps://user:password@host or smtp://host?tls=required";
-/// What would end the user and the password of a URL early.
+/// The remedy for reserved characters in the URL's credentials.
 const ESCAPES: &str = "encode the username and password, using %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %";
 
 impl Smtp {
-    /// Reads `smtps://user:password@host` or `smtp://…?tls=required|opportunistic|none`, and the
+    /// Parses `smtps://user:password@host` or `smtp://…?tls=required|opportunistic|none`, and the
     /// sender.
     ///
     /// # Errors
-    /// The URL or the sender is malformed; everything wrong is listed. No message holds the
-    /// password.
+    /// The URL or the sender is malformed. All problems are listed, and none contains the password.
     pub fn parse(url: &Secret, from: &str) -> Result<Self, Problems> {
         let mut problems = Problems::none();
         let sender = from.parse::<Mailbox>().ok();
@@ -99,19 +97,18 @@ impl Smtp {
         }
     }
 
-    /// How the way to the relay is protected.
     #[must_use]
     pub const fn encryption(&self) -> Encryption {
         self.relay.encryption
     }
 
-    /// Names this machine so to the relay; `None`: by its full host name, else by its address.
+    /// Sets the `EHLO` name. `None` uses the fully qualified host name, or else the IP address.
     #[must_use]
     pub fn greet_as(self, hello: Option<Hello>) -> Self {
         Self { hello, ..self }
     }
 
-    /// Trusts these authorities for the relay alone, beside those that the machine trusts.
+    /// Trusts these CAs for the SMTP server only, in addition to the system's.
     #[must_use]
     pub fn trust(self, authorities: Authorities) -> Self {
         Self {
@@ -130,7 +127,7 @@ impl Smtp {
         (&self.relay.host, self.relay.port)
     }
 
-    /// Relay and sender, without the password.
+    /// The server and sender, without the password.
     pub(crate) fn summary(&self) -> String {
         format!(
             "{}:{} as {}",
@@ -147,7 +144,7 @@ impl Smtp {
         self.hello.as_ref().map(|hello| hello.0.as_str())
     }
 
-    /// How TLS is spoken with the relay; `None`: not at all.
+    /// The TLS parameters. `None` for plaintext.
     pub(super) fn tls(&self) -> Result<Option<TlsParameters>, smtp::Error> {
         if self.relay.encryption == Encryption::None {
             return Ok(None);
@@ -161,20 +158,20 @@ impl Smtp {
 }
 
 impl Hello {
-    /// A host name, or an address in brackets: `None` for what no relay could take.
+    /// Parses a host name or a bracketed IP address. `None` if it is invalid.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let literal = text
             .strip_prefix('[')
             .and_then(|text| text.strip_suffix(']'));
-        let is_good = match literal {
+        let is_valid = match literal {
             Some(literal) => match literal.strip_prefix("IPv6:") {
                 Some(v6) => v6.parse::<Ipv6Addr>().is_ok(),
                 None => literal.parse::<Ipv4Addr>().is_ok(),
             },
             None => is_host_name(text),
         };
-        is_good.then(|| Self(text.to_owned()))
+        is_valid.then(|| Self(text.to_owned()))
     }
 }
 
@@ -182,7 +179,7 @@ impl Authorities {
     /// Reads a PEM file.
     ///
     /// # Errors
-    /// It cannot be read, or holds no certificates that could be authorities; the text names it.
+    /// The file is unreadable or lacks valid CA certificates. The message includes its path.
     pub fn read(path: &Path) -> Result<Self, String> {
         let name = path.display().to_string();
         let found = tls::read(path).and_then(|pem| tls::certificates(&pem, &name));
@@ -202,25 +199,25 @@ impl Authorities {
     }
 }
 
-/// Whether relays that want a full host name take this one.
+/// Whether `name` is a fully qualified host name.
 pub(super) fn is_full_name(name: &str) -> bool {
     name.contains('.') && is_host_name(name)
 }
 
-/// Relays refuse names with underscores.
+/// SMTP servers reject names with underscores.
 fn is_host_name(name: &str) -> bool {
     !name.contains('_') && server_names::is_host_name(name)
 }
 
 impl Relay {
-    /// `None` with at least one problem noted.
+    /// Returns `None` only after adding a problem.
     fn parse(text: &str, problems: &mut Problems) -> Option<Self> {
         let text = text.trim();
         let Some((_, rest)) = text.split_once("://") else {
             problems.add(URL_FIELD, "is not a valid URL", with_scheme(text));
             return None;
         };
-        // Said before it is parsed: what follows would show a part of the password.
+        // Checked before parsing, because later errors would reveal part of the password.
         let login = rest.rsplit_once('@').map_or("", |(login, _)| login);
         if let Some(sign) = login.chars().find(|c| matches!(c, '/' | '?' | '#')) {
             let message = format!("contains `{sign}` in the username or password");
@@ -233,7 +230,7 @@ impl Relay {
         };
         let mut found = Problems::none();
         let encryption = encryption(&url, &mut found);
-        let usual_port = match encryption {
+        let default_port = match encryption {
             Encryption::Wrapped => PORT_WRAPPED,
             Encryption::Required | Encryption::Opportunistic => PORT_SUBMISSION,
             Encryption::None => PORT_PLAIN,
@@ -244,17 +241,17 @@ impl Relay {
         }
         let relay = Self {
             host: host(&url, &mut found),
-            port: url.port().unwrap_or(usual_port),
+            port: url.port().unwrap_or(default_port),
             encryption,
             user: user(&url, &mut found),
         };
-        let is_good = found.is_empty();
+        let is_valid = found.is_empty();
         problems.extend(found);
-        is_good.then_some(relay)
+        is_valid.then_some(relay)
     }
 }
 
-/// How a relay that was named without a scheme is written: `smtp://localhost:2525`.
+/// The remedy for a URL without a scheme, such as `use smtp://localhost:2525`.
 fn with_scheme(text: &str) -> String {
     let named = ["smtps:", "smtp:"]
         .iter()
@@ -262,12 +259,12 @@ fn with_scheme(text: &str) -> String {
     let host = named.unwrap_or(text).trim_start_matches('/');
     let (name, port) = host.rsplit_once(':').unwrap_or((host, ""));
     let is_port = port.is_empty() || port.parse::<u16>().is_ok();
-    // Anything else may hold a password.
+    // Any other input may contain a password.
     if !is_port || !is_host_name(name) {
         return URL_REMEDY.to_owned();
     }
-    let is_wrapped = text.starts_with("smtps") || port == PORT_WRAPPED.to_string();
-    let scheme = if is_wrapped { "smtps" } else { "smtp" };
+    let is_implicit_tls = text.starts_with("smtps") || port == PORT_WRAPPED.to_string();
+    let scheme = if is_implicit_tls { "smtps" } else { "smtp" };
     format!("use {scheme}://{host}")
 }
 

@@ -1,6 +1,6 @@
-//! Sessions with the relay: how one begins, and what each receiver of a mail is answered.
+//! Opens and reuses SMTP sessions, runs transactions and classifies their errors.
 //!
-//! One refused receiver does not end the transaction: the mail goes to those whom the relay took.
+//! A rejected recipient does not abort the transaction. The accepted ones still receive the email.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -27,30 +27,30 @@ use super::one_line;
 use super::priority::Claim;
 use super::relay::{Encryption, Smtp, is_full_name};
 
-/// How long the relay may take for each answer before it has the text.
+/// The timeout for each reply before the message is sent.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// How long all receivers of a mail may take together. Some relays ask the receivers' servers.
+/// The timeout for all `RCPT TO` commands together. Some servers verify each recipient remotely.
 const RECEIVERS_WITHIN: Duration = Duration::from_secs(120);
-/// How long the relay may take once it has the text (RFC 5321, 4.5.3.2.6, asks for ten minutes). If
-/// it were given up sooner, a slow one would deliver each attempt.
+/// The timeout for the reply to the message (RFC 5321, 4.5.3.2.6, recommends ten minutes). With a
+/// short one, a slow server would deliver a duplicate on each retry.
 const TEXT_WITHIN: Duration = Duration::from_secs(300);
-/// How long one address of the relay is tried.
+/// The connect timeout for each IP address of the server.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-/// How long a session that is not needed any more may take to end.
+/// The timeout for `QUIT`, and for testing an idle connection.
 const GOODBYE_WITHIN: Duration = Duration::from_secs(1);
-/// Sessions at once.
+/// The maximum number of concurrent sessions.
 const SESSIONS_MAX: usize = 4;
-/// Longest answer that is repeated, in characters.
+/// How many characters of a reply an error quotes.
 const SAID_MAX: usize = 200;
 
 /// The error for an address that is not ASCII.
 pub(crate) const NEEDS_UTF8: &str =
     "this address requires SMTPUTF8, which the SMTP server does not support";
 
-/// What a failure begins with that is no answer of the relay.
+/// The prefix of errors that are not SMTP replies.
 pub(super) const UNUSABLE: &str = "SMTP connection failed: ";
 
-/// Opens sessions, and hands one on when further mails wait for it.
+/// A session pool. A connection is reused only if another email is waiting.
 pub(crate) struct Sessions {
     smtp: Smtp,
     tls: Option<TlsParameters>,
@@ -59,11 +59,10 @@ pub(crate) struct Sessions {
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
 }
 
-/// A session with the relay that takes mails.
+/// An established SMTP session.
 pub(crate) struct Session<'a> {
     connection: AsyncSmtpConnection,
-    /// Something went wrong on the way: an answer may still come, and be taken for that to another
-    /// question.
+    /// Set after an error. A late reply could otherwise be attributed to the next command.
     is_broken: bool,
     of: &'a Sessions,
     _place: SemaphorePermit<'a>,
@@ -78,11 +77,11 @@ pub(crate) enum SendError {
     Email(Failure),
 }
 
-/// What the relay answered to one mail.
+/// The server's replies in one transaction.
 pub(crate) struct Answers {
-    /// Of those whom it refused: which of the receivers, and why.
+    /// The index and error of each rejected recipient.
     pub(crate) refused: Vec<(usize, Failure)>,
-    /// What it said to the text; `None`: it took no receiver, and got no text.
+    /// The reply code for the accepted message. `None` if no recipient received it.
     pub(crate) taken: Option<String>,
 }
 
@@ -94,7 +93,7 @@ enum Trouble {
 
 impl Sessions {
     /// # Errors
-    /// TLS cannot be set up for the relay's name.
+    /// TLS cannot be set up for the server's name.
     pub(crate) fn new(smtp: Smtp) -> Result<Self, smtp::Error> {
         Ok(Self {
             tls: smtp.tls()?,
@@ -105,12 +104,12 @@ impl Sessions {
         })
     }
 
-    /// A session that another mail has left, or a new one.
+    /// Reuses an idle session or opens a new one.
     pub(crate) async fn open(&self) -> Result<Session<'_>, Failure> {
         self.open_with(self.smtp.priority.regular().await).await
     }
 
-    /// Opens a low-priority session, once no other session with the SMTP server is open. Leave it
+    /// Opens a low-priority session, once no other session with the SMTP server is open. Release it
     /// when [`Self::is_bulk_preempted`].
     pub(crate) async fn open_bulk(&self) -> Result<Session<'_>, Failure> {
         self.open_with(self.smtp.priority.bulk().await).await
@@ -122,29 +121,29 @@ impl Sessions {
 
     async fn open_with<'a>(&'a self, claim: Claim<'a>) -> Result<Session<'a>, Failure> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let place = timeout(ANSWER_WITHIN, self.places.acquire()).await;
+        let permit = timeout(ANSWER_WITHIN, self.places.acquire()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
-        let Ok(Ok(place)) = place else {
+        let Ok(Ok(permit)) = permit else {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
             return Err(Failure::transient(text));
         };
         let connection = match self.left().await {
             Some(connection) => connection,
-            None => self.connect().await.map_err(|trouble| {
+            None => self.connect().await.map_err(|error| {
                 claim.connection_failed();
-                trouble.failure(Stage::Setup)
+                error.failure(Stage::Setup)
             })?,
         };
         Ok(Session {
             connection,
             is_broken: false,
             of: self,
-            _place: place,
+            _place: permit,
             _claim: claim,
         })
     }
 
-    /// A session that was left and still lives.
+    /// Takes an idle connection that is still alive.
     async fn left(&self) -> Option<AsyncSmtpConnection> {
         loop {
             let free = self.free().pop_front();
@@ -163,20 +162,20 @@ impl Sessions {
         let (host, port) = self.smtp.address();
         let hello = self.hello().await;
         let encryption = self.smtp.encryption();
-        let wrapped = self
+        let implicit_tls = self
             .tls
             .clone()
             .filter(|_| encryption == Encryption::Wrapped);
         let limit = Some(CONNECT_WITHIN);
         let connecting =
-            AsyncSmtpConnection::connect_tokio1((host, port), limit, &hello, wrapped, None);
+            AsyncSmtpConnection::connect_tokio1((host, port), limit, &hello, implicit_tls, None);
         let mut connection = within(ANSWER_WITHIN, connecting).await?;
-        let asks = match encryption {
+        let use_starttls = match encryption {
             Encryption::Required => true,
             Encryption::Opportunistic => connection.can_starttls(),
             Encryption::Wrapped | Encryption::None => false,
         };
-        if let Some(tls) = self.tls.clone().filter(|_| asks) {
+        if let Some(tls) = self.tls.clone().filter(|_| use_starttls) {
             within(ANSWER_WITHIN, connection.starttls(tls, &hello)).await?;
         }
         if let Some((user, password)) = self.smtp.user() {
@@ -187,7 +186,7 @@ impl Sessions {
         Ok(connection)
     }
 
-    /// What follows EHLO: relays that are strict take a full host name or an address in brackets
+    /// The `EHLO` argument. Strict servers require a fully qualified name or a bracketed address
     /// (RFC 5321, 4.1.4).
     async fn hello(&self) -> ClientId {
         if let Some(name) = self.smtp.hello() {
@@ -203,7 +202,7 @@ impl Sessions {
         }
     }
 
-    /// The address by which this machine reaches the relay. Connecting a UDP socket sends nothing.
+    /// The local IP address on the route to the server. Connecting a UDP socket sends nothing.
     async fn own_address(&self) -> Option<IpAddr> {
         let found = timeout(CONNECT_WITHIN, tokio::net::lookup_host(self.smtp.address())).await;
         let relay = found.ok()?.ok()?.next()?;
@@ -218,20 +217,20 @@ impl Sessions {
 }
 
 impl Answers {
-    /// Some receivers were refused, and those who were not got nothing either.
-    fn not_even(mut refused: Vec<(usize, Failure)>, receivers: usize, why: &Failure) -> Self {
-        let known: Vec<usize> = refused.iter().map(|(place, _)| *place).collect();
-        let others = (0..receivers).filter(|place| !known.contains(place));
-        refused.extend(others.map(|place| (place, why.clone())));
+    /// Keeps the individual rejections, and fails all other recipients with `failure`.
+    fn not_even(mut rejected: Vec<(usize, Failure)>, recipients: usize, failure: &Failure) -> Self {
+        let known: Vec<usize> = rejected.iter().map(|(index, _)| *index).collect();
+        let others = (0..recipients).filter(|index| !known.contains(index));
+        rejected.extend(others.map(|index| (index, failure.clone())));
         Self {
-            refused,
+            refused: rejected,
             taken: None,
         }
     }
 }
 
 impl Session<'_> {
-    /// Whether the relay offers SMTPUTF8.
+    /// Whether the server offers SMTPUTF8.
     pub(crate) fn takes_utf8(&self) -> bool {
         self.connection
             .server_info()
@@ -256,29 +255,29 @@ impl Session<'_> {
         }
         let transaction = async {
             let begun = self.begin(from, std::slice::from_ref(to)).await;
-            begun.map_err(|trouble| (Stage::Setup, trouble))?;
+            begun.map_err(|error| (Stage::Setup, error))?;
             let added = self.add_recipient(to).await;
-            added.map_err(|trouble| (Stage::Recipient, trouble))?;
+            added.map_err(|error| (Stage::Recipient, error))?;
             let sent = self.hand_over(text).await;
-            sent.map_err(|trouble| (Stage::Data, trouble))
+            sent.map_err(|error| (Stage::Data, error))
         };
-        let Err((stage, trouble)) = transaction.await else {
+        let Err((stage, error)) = transaction.await else {
             return Ok(());
         };
-        let failure = trouble.failure(stage);
-        if trouble.cause(stage) == Cause::Sender || failure.kind == FailureKind::Doubtful {
+        let failure = error.failure(stage);
+        if error.cause(stage) == Cause::Sender || failure.kind == FailureKind::Doubtful {
             // An open session would delay alerts while the mailing is paused.
             self.is_broken = true;
             return Err(SendError::Server(failure));
         }
-        self.is_broken = stage == Stage::Data || trouble.ends_session() || !self.reset().await;
+        self.is_broken = stage == Stage::Data || error.ends_session() || !self.reset().await;
         Err(SendError::Email(failure))
     }
 
-    /// Sends one mail to those of its receivers whom the relay takes.
+    /// Sends one email to the recipients that the server accepts.
     ///
     /// # Errors
-    /// None of them got it, and none was refused for a reason of its own.
+    /// The transaction failed as a whole, without a result per recipient.
     pub(crate) async fn send(
         &mut self,
         from: &Address,
@@ -288,42 +287,42 @@ impl Session<'_> {
         if self.is_broken {
             return Err(Failure::transient("the SMTP server closed the session"));
         }
-        if let Err(trouble) = self.begin(from, to).await {
+        if let Err(error) = self.begin(from, to).await {
             self.is_broken = true;
-            return Err(trouble.failure(Stage::Setup));
+            return Err(error.failure(Stage::Setup));
         }
         self.complete(to, text).await
     }
 
     /// Completes the transaction that [`Self::begin`] started.
     async fn complete(&mut self, to: &[Address], text: &[u8]) -> Result<Answers, Failure> {
-        let refused = match self.add_recipients(to).await {
-            Ok(refused) => refused,
-            Err(trouble) => {
+        let rejected = match self.add_recipients(to).await {
+            Ok(rejected) => rejected,
+            Err(error) => {
                 self.is_broken = true;
-                return Err(trouble.failure(Stage::Recipient));
+                return Err(error.failure(Stage::Recipient));
             }
         };
-        if refused.len() == to.len() {
-            // Where this fails, so does the next mail, and says why.
+        if rejected.len() == to.len() {
+            // If the reset fails, the next email reports the broken session.
             self.is_broken = !self.reset().await;
-            let taken = None;
-            return Ok(Answers { refused, taken });
+            let accepted = None;
+            return Ok(Answers { refused: rejected, taken: accepted });
         }
         match self.hand_over(text).await {
-            Ok(said) => Ok(Answers {
-                refused,
-                taken: Some(said),
+            Ok(code) => Ok(Answers {
+                refused: rejected,
+                taken: Some(code),
             }),
-            Err(trouble) => {
+            Err(error) => {
                 self.is_broken = true;
-                if refused.is_empty() {
-                    return Err(trouble.failure(Stage::Data));
+                if rejected.is_empty() {
+                    return Err(error.failure(Stage::Data));
                 }
                 Ok(Answers::not_even(
-                    refused,
+                    rejected,
                     to.len(),
-                    &trouble.failure(Stage::Data),
+                    &error.failure(Stage::Data),
                 ))
             }
         }
@@ -343,19 +342,19 @@ impl Session<'_> {
 
     /// Sends `RCPT TO` for each recipient. Returns the positions of the rejected ones, with the reasons.
     async fn add_recipients(&mut self, to: &[Address]) -> Result<Vec<(usize, Failure)>, Trouble> {
-        let asking = async {
-            let mut refused = Vec::new();
-            for (place, receiver) in to.iter().enumerate() {
-                match self.add_recipient(receiver).await {
+        let commands = async {
+            let mut rejected = Vec::new();
+            for (index, recipient) in to.iter().enumerate() {
+                match self.add_recipient(recipient).await {
                     Ok(()) => {}
-                    Err(trouble) if trouble.ends_session() => return Err(trouble),
-                    Err(trouble) => refused.push((place, trouble.failure(Stage::Recipient))),
+                    Err(error) if error.ends_session() => return Err(error),
+                    Err(error) => rejected.push((index, error.failure(Stage::Recipient))),
                 }
             }
-            Ok(refused)
+            Ok(rejected)
         };
-        let asked = timeout(RECEIVERS_WITHIN, asking).await;
-        asked.unwrap_or(Err(Trouble::Silence(RECEIVERS_WITHIN)))
+        let result = timeout(RECEIVERS_WITHIN, commands).await;
+        result.unwrap_or(Err(Trouble::Silence(RECEIVERS_WITHIN)))
     }
 
     async fn add_recipient(&mut self, to: &Address) -> Result<(), Trouble> {
@@ -371,7 +370,7 @@ impl Session<'_> {
             .is_ok()
     }
 
-    /// Hands the text over; the code of the answer.
+    /// Sends the message and returns the reply code.
     async fn hand_over(&mut self, text: &[u8]) -> Result<String, Trouble> {
         within(ANSWER_WITHIN, self.connection.command(Data)).await?;
         // lettre writes the final dot separately, which Nagle's algorithm delays by 40 ms per email.
@@ -380,7 +379,7 @@ impl Session<'_> {
         Ok(response.code().to_string())
     }
 
-    /// Leaves the session to a mail that waits for one, or ends it.
+    /// Passes the connection to a waiting email, or closes it.
     pub(crate) async fn leave(mut self) {
         if self.is_broken {
             return;
@@ -388,7 +387,7 @@ impl Session<'_> {
         if self.of.waiting.load(Ordering::Relaxed) > 0 {
             self.of.free().push_back(self.connection);
         } else {
-            // The mail is sent: how the session ends changes nothing.
+            // The email is already sent, so a failed `QUIT` does not matter.
             let _ = timeout(GOODBYE_WITHIN, self.connection.quit()).await;
         }
     }
@@ -399,7 +398,7 @@ async fn within<T>(
     step: impl Future<Output = Result<T, smtp::Error>>,
 ) -> Result<T, Trouble> {
     match timeout(limit, step).await {
-        Ok(answer) => answer.map_err(Trouble::Answer),
+        Ok(reply) => reply.map_err(Trouble::Answer),
         Err(_) => Err(Trouble::Silence(limit)),
     }
 }
@@ -413,7 +412,7 @@ fn root_cause(mut error: &(dyn Error + 'static)) -> String {
 }
 
 impl Trouble {
-    /// Whether nothing more can be asked in this session: it broke, or the relay closes it (421).
+    /// Whether the connection failed or the server is closing it (421).
     fn ends_session(&self) -> bool {
         match self {
             Self::Answer(error) => error.status().is_none_or(|code| code.to_string() == "421"),
@@ -459,14 +458,14 @@ impl Trouble {
             .split(' ')
             .filter(|word| !word.trim_end_matches('.').contains(['@', '.']))
             .flat_map(|word| word.split(|c: char| !c.is_ascii_alphanumeric()));
-        let of_hello = words
+        let is_about_hello = words
             .any(|word| word.eq_ignore_ascii_case("helo") || word.eq_ignore_ascii_case("ehlo"));
         match code.as_str() {
             "530" | "534" | "535" | "538" => Failure::new(
                 FailureKind::Doubtful,
                 format!("{text}; check the username and password in VIGILMON_SMTP_URL"),
             ),
-            _ if of_hello => Failure::new(
+            _ if is_about_hello => Failure::new(
                 FailureKind::Doubtful,
                 format!("{text}; set --smtp-hello to a hostname that the SMTP server accepts"),
             ),

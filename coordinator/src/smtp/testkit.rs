@@ -1,4 +1,4 @@
-//! A mail relay on a real socket, for tests.
+//! A mock SMTP server on a real socket.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -7,7 +7,6 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// A mail as the relay got it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Taken {
     pub(crate) from: String,
@@ -15,7 +14,7 @@ pub(crate) struct Taken {
     pub(crate) data: String,
 }
 
-/// A plain SMTP relay: as much of the protocol as a client without extensions needs.
+/// A minimal plaintext SMTP server that records the emails it receives.
 pub(crate) struct Relay {
     pub(crate) port: u16,
     taken: Arc<Mutex<Vec<Taken>>>,
@@ -27,10 +26,10 @@ impl Relay {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let taken = Arc::new(Mutex::new(Vec::new()));
-        let refusals = Arc::new(Mutex::new(VecDeque::new()));
+        let received = Arc::new(Mutex::new(Vec::new()));
+        let rejections = Arc::new(Mutex::new(VecDeque::new()));
         let mut task = JoinSet::new();
-        let (kept, refuse) = (Arc::clone(&taken), Arc::clone(&refusals));
+        let (kept, refuse) = (Arc::clone(&received), Arc::clone(&rejections));
         task.spawn(async move {
             let mut sessions = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
@@ -39,13 +38,13 @@ impl Relay {
         });
         Self {
             port,
-            taken,
-            refusals,
+            taken: received,
+            refusals: rejections,
             _task: task,
         }
     }
 
-    /// The next recipient is refused with this line.
+    /// Rejects the next recipient with this reply.
     pub(crate) fn refuse(&self, line: &'static str) {
         self.refusals.lock().unwrap().push_back(line);
     }
@@ -57,8 +56,8 @@ impl Relay {
 
 async fn serve(
     stream: TcpStream,
-    taken: Arc<Mutex<Vec<Taken>>>,
-    refusals: Arc<Mutex<VecDeque<&'static str>>>,
+    received: Arc<Mutex<Vec<Taken>>>,
+    rejections: Arc<Mutex<VecDeque<&'static str>>>,
 ) {
     let (read, mut write) = stream.into_split();
     let mut lines = BufReader::new(read).lines();
@@ -72,8 +71,8 @@ async fn serve(
                 mail.from = line;
                 "250 ok"
             }
-            "RCPT" => match refusals.lock().unwrap().pop_front() {
-                Some(refusal) => refusal,
+            "RCPT" => match rejections.lock().unwrap().pop_front() {
+                Some(rejection) => rejection,
                 None => {
                     mail.to.push(line);
                     "250 ok"
@@ -87,7 +86,7 @@ async fn serve(
                     mail.data.push_str(line.strip_prefix('.').unwrap_or(&line));
                     mail.data.push('\n');
                 }
-                taken.lock().unwrap().push(std::mem::take(&mut mail));
+                received.lock().unwrap().push(std::mem::take(&mut mail));
                 "250 taken"
             }
             "RSET" | "NOOP" => "250 ok",

@@ -39,82 +39,74 @@ const FORMAT_KEY: &[u8] = b"format";
 /// The key of the entry that starts a history table. Neither store has a key of this length.
 const TABLE_KEY: &[u8] = b"table";
 
-/// Why a backup cannot be restored. Nothing was written then.
+/// Why a backup cannot be restored. Only `Disk` leaves partially restored files.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read {}: {source}", .file.display())]
     File {
-        /// The file.
         file: PathBuf,
-        /// What the system says.
         source: std::io::Error,
     },
-    /// It is none.
+    /// The file is not a backup.
     #[error("{} is not a Vigilmon backup", .0.display())]
     Foreign(PathBuf),
-    /// It is not as it was written.
+    /// The file is corrupt.
     #[error("{} is corrupt: {cause}; use a different backup", .file.display())]
     Damaged {
-        /// The file.
         file: PathBuf,
-        /// What is wrong.
         cause: String,
     },
     /// A record cannot be decoded.
     #[error("cannot restore {}: {cause}; use the version that wrote it ({version}) or a newer one, \
          and the secret.key that was in use at backup time", .file.display())]
     Unreadable {
-        /// The file.
         file: PathBuf,
-        /// Which version wrote it.
+        /// The Vigilmon version that wrote the backup.
         version: String,
-        /// What is wrong.
         cause: StoreError,
     },
-    /// The folder is not empty.
+    /// The target directory is not empty.
     #[error("the directory {} is not empty: it contains `{found}`; choose an empty or new directory", .folder.display())]
     NotEmpty {
-        /// The folder.
         folder: PathBuf,
-        /// One of the things in it.
+        /// The name of one of its entries.
         found: String,
     },
-    /// The folder will not do.
+    /// The target cannot be used as a data directory.
     #[error(transparent)]
     Folder(#[from] DataDirError),
-    /// The disk will not take it.
+    /// A write failed.
     #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .folder.display())]
     Disk {
-        /// The folder.
         folder: PathBuf,
-        /// What the system says.
         cause: String,
     },
 }
 
-/// The bytes of a backup of these entries.
+/// Encodes state entries as a backup file.
 #[must_use]
 pub fn write(entries: &[Entry], version: &str, now: Time) -> Vec<u8> {
     write_state(entries.to_vec(), version, now, None).finish()
 }
 
-fn write_state(entries: Vec<Entry>, version: &str, now: Time, heard: Option<Time>) -> Writer {
+fn write_state(entries: Vec<Entry>, version: &str, now: Time, pings_until: Option<Time>) -> Writer {
     let mut writer = Writer::new(&pb::BackupHead {
         version: version.to_owned(),
         made_ms: now.as_millis(),
-        heard_ms: heard.map(Time::as_millis),
+        heard_ms: pings_until.map(Time::as_millis),
     });
     writer.entry((FORMAT_KEY.to_vec(), FORMAT.to_be_bytes().to_vec()));
     entries.into_iter().for_each(|entry| writer.entry(entry));
     writer
 }
 
-/// Streams a backup of both stores. The stored heartbeats must reflect all pings up to `heard`.
+/// Streams a backup of both stores. The stored heartbeats must reflect all pings up to
+/// `pings_until`.
 pub(crate) async fn stream(
     stores: Stores,
     now: Time,
-    heard: Time,
+    pings_until: Time,
 ) -> Result<impl Stream<Item = Result<Vec<u8>, StoreError>>, StoreError> {
     // Records only move from the state to the history, so this order misses none.
     let entries = stores.state.export().await?;
@@ -122,7 +114,7 @@ pub(crate) async fn stream(
     let tables = stores.history.persistent().map(|it| it.backup_tables());
     let version = format!("{}, data format {FORMAT}", env!("CARGO_PKG_VERSION"));
     let export = Export {
-        writer: Some(write_state(entries, &version, now, Some(heard))),
+        writer: Some(write_state(entries, &version, now, Some(pings_until))),
         tables: tables.transpose()?.unwrap_or_default().into(),
         from: Vec::new(),
         stores,
@@ -162,13 +154,11 @@ impl Export {
     }
 }
 
-/// A backup that was read and checked.
+/// A verified backup that is ready to restore.
 pub struct Backup {
-    /// When it was made.
     pub made_at: Time,
-    /// Which version wrote it.
+    /// The Vigilmon version that wrote the backup.
     pub version: String,
-    /// What it holds.
     pub state: State,
     entries: Vec<Entry>,
     heard: Option<Time>,
@@ -176,10 +166,10 @@ pub struct Backup {
     history: Option<(Table, Reader)>,
 }
 
-/// Reads a backup and checks all of it.
+/// Verifies a backup's checksum and decodes its state.
 ///
 /// # Errors
-/// It is none, is damaged, or holds what this version or this key cannot read.
+/// The file is not a backup, is corrupt, or cannot be decoded with this version and key.
 pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
     let failed = |source: io::Error| match source.kind() {
         io::ErrorKind::InvalidData => RestoreError::Damaged {
@@ -257,20 +247,20 @@ fn restore_history(mut table: Table, mut reader: Reader, to: &dyn Tables) -> Res
 }
 
 impl Backup {
-    /// Creates the stores in an empty directory; `keys` are files that are copied into it.
+    /// Creates the stores in an empty directory, and copies the files in `keys` into it.
     ///
     /// # Errors
-    /// The folder is not empty or cannot be written.
+    /// The directory is not empty or cannot be written.
     pub fn restore(
         self,
-        folder: &Path,
+        directory: &Path,
         keys: &[(&str, Vec<u8>)],
         epoch: Epoch,
     ) -> Result<(), RestoreError> {
-        is_empty(folder)?;
-        let data = DataDir::open(folder)?;
+        is_empty(directory)?;
+        let data = DataDir::open(directory)?;
         let disk = |cause: Cause| RestoreError::Disk {
-            folder: folder.to_owned(),
+            folder: directory.to_owned(),
             cause: cause.to_string(),
         };
         for (name, bytes) in keys {
@@ -287,9 +277,9 @@ impl Backup {
     }
 }
 
-pub(crate) fn is_empty(folder: &Path) -> Result<(), RestoreError> {
-    // What does not exist yet is empty; what cannot be read is refused when it is opened.
-    let Ok(mut entries) = fs::read_dir(folder) else {
+pub(crate) fn is_empty(directory: &Path) -> Result<(), RestoreError> {
+    // A missing directory counts as empty. An unreadable one is rejected when it is opened.
+    let Ok(mut entries) = fs::read_dir(directory) else {
         return Ok(());
     };
     match entries.find_map(|entry| {
@@ -298,7 +288,7 @@ pub(crate) fn is_empty(folder: &Path) -> Result<(), RestoreError> {
     }) {
         None => Ok(()),
         Some(found) => Err(RestoreError::NotEmpty {
-            folder: folder.to_owned(),
+            folder: directory.to_owned(),
             found,
         }),
     }
@@ -317,7 +307,7 @@ pub(crate) fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     file.sync_all()
 }
 
-/// Any state store's entries as a backup file, for callers that hold no store's type.
+/// Exports any state store as a backup file, without the history.
 ///
 /// # Errors
 /// The store failed.
@@ -329,8 +319,8 @@ pub async fn of(
     Ok(write(&store.export().await?, version, now))
 }
 
-/// The same of a running coordinator that has just stored its heartbeats as they stood, with all
-/// pings up to `heard`.
+/// Like `of`, for a running coordinator whose stored heartbeats reflect all pings up to
+/// `pings_until`.
 ///
 /// # Errors
 /// The store failed.
@@ -338,9 +328,9 @@ pub async fn of_running(
     store: &Arc<dyn super::StateStore>,
     version: &str,
     now: Time,
-    heard: Time,
+    pings_until: Time,
 ) -> Result<Vec<u8>, StoreError> {
-    Ok(write_state(store.export().await?, version, now, Some(heard)).finish())
+    Ok(write_state(store.export().await?, version, now, Some(pings_until)).finish())
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The state: what it consists of and how it may change.
+//! The contents of the state store, and the changes that a commit can make.
 
 use std::collections::BTreeMap;
 
@@ -26,57 +26,48 @@ use vigilmon_common::time::Time;
 use super::error::StoreError;
 use super::history::{HistoryNo, HistoryRecord, PendingId};
 
-/// Numbers commits of the state, from 1, over restarts.
+/// The sequence number of a state commit. It starts at 1 and continues across restarts.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct CommitNo(pub u64);
 
-/// The id of an outbox row: [`Row::id`].
+/// The ID of an outbox entry: [`Row::id`].
 pub type RowId = u64;
 
-/// One change of the state. Putting replaces what had the same id.
+/// One change to the state. A `Put` replaces the record with the same ID.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
-    /// A monitor was saved.
     PutMonitor(Box<Monitor>),
-    /// A monitor is gone, with what decides on it; its incidents stay.
+    /// Removes a monitor and its decision state, but not its incidents.
     RemoveMonitor(MonitorId),
-    /// What decides on a monitor. Of the open incident only the id is kept here: the incident
-    /// itself comes by [`Change::PutIncident`], in the same commit or an earlier one.
+    /// Saves a monitor's decision state, with only the ID of its open incident. The incident needs
+    /// a [`Change::PutIncident`] in the same or an earlier commit.
     PutDurable(MonitorId, Box<Durable>),
-    /// A heartbeat was saved.
     PutHeartbeat(Box<Heartbeat>),
-    /// A heartbeat is gone, with what decides on it; its incidents stay, its pings go by
+    /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
     /// [`HistoryStore::remove_pings`](super::HistoryStore::remove_pings).
     RemoveHeartbeat(MonitorId),
-    /// What decides on a heartbeat; of the open incident only the id, as of monitors.
+    /// Saves a heartbeat's decision state, with only the ID of its open incident.
     PutHeartbeatDurable(MonitorId, Box<heartbeat::Durable>),
-    /// An incident opened or changed.
     PutIncident(Box<Incident>),
-    /// An incident left the state: it closed long ago and is in the history.
+    /// Removes an old closed incident that has moved to the history store.
     RemoveIncident(IncidentId),
-    /// An outbox row was made or changed.
+    /// Saves an outbox entry.
     PutRow(Box<Row>),
-    /// An outbox row is settled.
+    /// Removes an outbox entry that has a final outcome.
     RemoveRow(RowId),
-    /// A channel was saved.
     PutChannel(Box<Channel>),
-    /// A channel is gone.
     RemoveChannel(ChannelId),
-    /// A route was saved.
     PutRoute(Box<Route>),
-    /// A route is gone.
     RemoveRoute(RouteId),
     PutSilence(Box<Silence>),
     RemoveSilence(SilenceId),
     /// A record of the maintenance log was saved or deleted.
     Maintenance(LogChange),
-    /// A status page was saved.
     PutStatusPage(Box<StatusPage>),
-    /// A status page is gone; its posts go by [`Change::RemovePost`].
+    /// Removes a status page. Each of its posts needs a [`Change::RemovePost`].
     RemoveStatusPage(StatusPageId),
-    /// Something was posted on a status page.
     PutPost(StatusPageId, Box<Post>),
-    /// A post is gone, by its number.
+    /// Removes a post by its number.
     RemovePost(StatusPageId, u64),
     /// The subscribers of a status page changed.
     Subscriber(StatusPageId, SubscriberChange),
@@ -86,32 +77,24 @@ pub enum Change {
     PutMailingProgress(StatusPageId, Box<Progress>),
     /// Removes a status page's mailings and their cursor.
     RemoveMailings(StatusPageId),
-    /// A region was named.
     PutRegion(RegionRecord),
-    /// A region is gone.
     RemoveRegion(Region),
-    /// An agent came or changed.
     PutAgent(AgentRecord),
-    /// An agent is forgotten.
     RemoveAgent(AgentId),
-    /// A token of agents was made or changed.
     PutAgentToken(AgentTokenRecord),
-    /// A token of agents is forgotten.
     RemoveAgentToken(TokenId),
-    /// A token of the API was made or changed.
     PutApiToken(ApiTokenRecord),
-    /// A token of the API is forgotten.
     RemoveApiToken(TokenId),
     /// How often a system cause, such as `region_lost:us-east`, has opened an incident.
     PutGeneration(String, u64),
     RemoveGeneration(String),
     /// The revision of the assignments.
     SetRevision(u64),
-    /// Results up to this group have been applied.
+    /// Results up to this batch have been applied.
     SetApplied(HistoryNo),
-    /// All heartbeats are stored as of this ping: what the log holds up to it may go.
+    /// The stored heartbeats reflect all pings up to this number, so the log may drop them.
     SetPinged(u64),
-    /// Until when pings could be heard and stored.
+    /// The last time at which pings could be received and stored.
     SetAlive(Time),
     /// A project's ping key was created or replaced.
     PutPingKey(PingKeyRecord),
@@ -122,11 +105,11 @@ pub enum Change {
     PutEmailCount(ProjectId, EmailCount),
     /// An account, a member, a session or a one-time link changed.
     Account(AccountChange),
-    /// The store begins a new life.
+    /// Starts a new epoch, which invalidates assignments and event cursors.
     SetEpoch(Epoch),
-    /// Something for the history, committed with what it is about.
+    /// A history record, committed atomically with the change that it describes.
     Record(HistoryRecord),
-    /// A record has reached the history.
+    /// A pending record has been written to the history store.
     Settled(PendingId),
 }
 
@@ -148,28 +131,26 @@ impl Change {
     }
 }
 
-/// Everything that the state store keeps, save records on their way to the history.
+/// The contents of the state store, except pending history records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct State {
-    /// The store's life.
+    /// Identifies this incarnation of the store. A restore changes it.
     pub epoch: Epoch,
     /// The newest commit.
     pub commit: CommitNo,
-    /// Results up to this group have been applied.
+    /// Results up to this batch have been applied.
     pub applied: HistoryNo,
-    /// All heartbeats are stored as of this ping.
+    /// The stored heartbeats reflect all pings up to this number.
     pub pinged: u64,
-    /// Until when pings could be heard and stored; `None` before the first mark.
+    /// The last time at which pings could be received and stored. `None` until first recorded.
     pub alive: Option<Time>,
     /// The revision of the assignments.
     pub revision: u64,
-    /// Monitors.
     pub monitors: BTreeMap<MonitorId, Monitor>,
-    /// What decides on them, open incident included.
+    /// The decision state of each monitor, including its open incident.
     pub durables: BTreeMap<MonitorId, Durable>,
-    /// Heartbeats.
     pub heartbeats: BTreeMap<MonitorId, Heartbeat>,
-    /// What decides on them, open incident included.
+    /// The decision state of each heartbeat, including its open incident.
     pub heartbeat_durables: BTreeMap<MonitorId, heartbeat::Durable>,
     /// The ping key of the `default` project, once there is one.
     pub ping_key: Option<PingKeyRecord>,
@@ -181,32 +162,25 @@ pub struct State {
     pub email_counts: BTreeMap<ProjectId, EmailCount>,
     /// Incidents, open and closed.
     pub incidents: BTreeMap<IncidentId, Incident>,
-    /// Outbox rows.
+    /// The outbox entries.
     pub rows: BTreeMap<RowId, Row>,
-    /// Channels.
     pub channels: BTreeMap<ChannelId, Channel>,
-    /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
     pub silences: BTreeMap<SilenceId, Silence>,
     /// The maintenance logs of all projects.
     pub maintenance: BTreeMap<maintenance::RecordKey, maintenance::Record>,
-    /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
-    /// Their posts, by number.
+    /// Posts by status page and number.
     pub posts: BTreeMap<(StatusPageId, u64), Post>,
     /// The subscribers of each page that has ever had any.
     pub subscribers: BTreeMap<StatusPageId, Subscribers>,
     /// The mailings of each page that has subscriptions enabled.
     pub mailings: BTreeMap<StatusPageId, Mailings>,
-    /// Their cursors, once they have moved.
+    /// The mailing cursors that have advanced.
     pub mailing_progress: BTreeMap<StatusPageId, Progress>,
-    /// Regions.
     pub regions: BTreeMap<Region, RegionRecord>,
-    /// Agents.
     pub agents: BTreeMap<AgentId, AgentRecord>,
-    /// Tokens of agents.
     pub agent_tokens: BTreeMap<TokenId, AgentTokenRecord>,
-    /// Tokens of the API.
     pub api_tokens: BTreeMap<TokenId, ApiTokenRecord>,
     /// Accounts, members, sessions and one-time links.
     pub accounts: Accounts,
@@ -215,7 +189,7 @@ pub struct State {
 }
 
 impl State {
-    /// A store that was just made.
+    /// The state of a new, empty store.
     #[must_use]
     pub fn new(epoch: Epoch) -> Self {
         Self {
@@ -268,10 +242,10 @@ impl State {
         }
     }
 
-    /// Puts the open incidents as they stand into what decides on their monitors and heartbeats.
+    /// Fills in the open incident of each monitor's and heartbeat's decision state.
     ///
     /// # Errors
-    /// One of them names an open incident that is not stored.
+    /// A decision state refers to an incident that is not stored.
     pub(super) fn rejoin(&mut self, store: &'static str) -> Result<(), StoreError> {
         let monitors = self.durables.iter_mut();
         let monitors = monitors.map(|(id, durable)| (id, &mut durable.incidents.open));
@@ -288,7 +262,7 @@ impl State {
     }
 }
 
-/// That the open incident of a monitor or heartbeat is not stored.
+/// The error for an open incident that is missing from the store.
 pub(super) fn incident_gone(
     store: &'static str,
     monitor: MonitorId,
@@ -301,131 +275,112 @@ pub(super) fn incident_gone(
     }
 }
 
-/// A region: a tag that agents vote for.
+/// A region: a group of agents with one vote.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RegionRecord {
-    /// Its id.
     pub region: Region,
-    /// How messages and pages name it, where the operator set that.
+    /// The name in notifications and pages, if configured.
     pub display_name: Option<String>,
-    /// When it was first named.
     pub created_at: Time,
-    /// The project that it belongs to.
     pub project: ProjectId,
     /// Whether a region of `default` is hidden from other projects. Other regions always are.
     pub private: bool,
 }
 
-/// A probe agent that has been here.
+/// An agent that has connected at least once.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AgentRecord {
-    /// Its id.
     pub id: AgentId,
-    /// What it calls itself.
+    /// The name that the agent reported.
     pub name: Name,
-    /// The region that it votes for.
     pub region: Region,
-    /// The token that it came with.
+    /// The token that the agent authenticated with.
     pub token: TokenId,
-    /// When it first came.
     pub first_seen: Time,
-    /// When it was last here, as of the last save.
+    /// Only as recent as the last save.
     pub last_seen: Time,
-    /// Since when it has had no session; `None` while it has one, or had when the process died.
+    /// When its last session ended. `None` while it is connected, or if it was when the coordinator
+    /// died.
     pub lost_at: Option<Time>,
-    /// Its build.
+    /// The agent's build version.
     pub build: String,
-    /// What it can do, as it said itself.
+    /// The capabilities that the agent reported.
     pub capabilities: Vec<String>,
     /// The revision of its assignments.
     pub revision: u64,
-    /// Since when it may not come back.
     pub revoked_at: Option<Time>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// A token that agents of a region come with. The token itself is not kept.
+/// A token that authenticates the agents of a region. Only its digest is stored.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AgentTokenRecord {
-    /// Its id.
     pub id: TokenId,
     /// SHA-256 of the token.
     pub digest: [u8; 32],
-    /// The region that it is bound to.
     pub region: Region,
     /// The only agent name that may use it. `None` allows any name.
     pub agent_name: Option<Name>,
-    /// What the operator calls it; may be empty.
+    /// A user-defined description. May be empty.
     pub label: String,
-    /// When it was made.
     pub created_at: Time,
-    /// When it ends by itself.
     pub expires_at: Option<Time>,
-    /// Since when it counts no more.
     pub revoked_at: Option<Time>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
 impl AgentTokenRecord {
-    /// Whether it opens a door now.
+    /// Whether the token is valid: neither revoked nor expired.
     #[must_use]
     pub fn is_good(&self, now: Time) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
     }
 }
 
-/// A token of the API. The token itself is not kept.
+/// An API token. Only its digest is stored.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ApiTokenRecord {
-    /// Its id.
     pub id: TokenId,
     /// SHA-256 of the token.
     pub digest: [u8; 32],
-    /// What it may do.
     pub role: Role,
-    /// The project that it is bound to.
+    /// The project that the token is bound to.
     pub project: String,
-    /// What the operator calls it; may be empty.
+    /// A user-defined description. May be empty.
     pub label: String,
-    /// When it was made.
     pub created_at: Time,
-    /// When it ends by itself.
     pub expires_at: Option<Time>,
-    /// Since when it counts no more.
     pub revoked_at: Option<Time>,
 }
 
 impl ApiTokenRecord {
-    /// Whether it opens a door now.
+    /// Whether the token is valid: neither revoked nor expired.
     #[must_use]
     pub fn is_good(&self, now: Time) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
     }
 }
 
-/// The key by which pings of a whole project are known. The key itself is only kept sealed.
+/// A project's key for pings by slug. It is never stored in plaintext.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PingKeyRecord {
     /// SHA-256 of the key.
     pub digest: [u8; 32],
-    /// The key, sealed, to be shown to who may see it.
+    /// The encrypted key, so that it can be shown to authorized users.
     pub sealed: Vec<u8>,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// What a token of the API may do.
+/// The permissions of an API token.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Role {
-    /// Everything.
+    /// Full access.
     Admin,
-    /// Everything but tokens and agents.
+    /// Everything except administration, such as tokens and agents.
     Editor,
-    /// Reading.
+    /// Read-only access.
     Viewer,
-    /// Pings of heartbeats.
+    /// Can only send heartbeat pings.
     Ingest,
 }
 
@@ -440,7 +395,7 @@ impl From<MemberRole> for Role {
 }
 
 impl Role {
-    /// The word for it in all interfaces.
+    /// The role's name in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! Copying both stores between a data folder and PostgreSQL, byte for byte. All of it blocks.
+//! Copies both stores between a data directory and PostgreSQL, byte for byte. All functions block.
 
 use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
@@ -15,32 +15,33 @@ use super::record::state::{Write, commit_key, read_number};
 use super::tables::{END, Tables};
 use super::{CommitNo, DataDir, Entry, sled_state};
 
-/// Bytes of one write.
+/// The approximate size of a write batch.
 pub(super) const BATCH_BYTES: usize = 2 << 20;
 
-/// Why a copy ended early.
+/// A failed copy.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct CopyError(String);
 
-/// What one side holds.
+/// A summary of the source or destination, used to verify a copy.
 #[derive(Debug, Eq, PartialEq)]
 pub struct Contents {
-    /// Records of the state.
+    /// The number of state records.
     pub state: usize,
-    /// Records of the history; a block of results is one.
+    /// The number of history records. A block of results counts as one.
     pub history: usize,
     pub bytes: usize,
     /// SHA-256 of all tables, keys and values, in hexadecimal.
     pub digest: String,
 }
 
-/// Replaces what a database holds by a closed data folder; what both hold afterwards, the source first.
-pub fn into_database(folder: &DataDir, session: &Arc<Session>) -> Result<[Contents; 2], CopyError> {
+/// Replaces the contents of a database with those of a data directory whose stores are closed.
+/// Returns summaries of the source and the destination, in that order.
+pub fn into_database(dir: &DataDir, session: &Arc<Session>) -> Result<[Contents; 2], CopyError> {
     let copied = caught(|| {
-        let (state, history) = of_folder(folder)?;
-        // An earlier copy may have been cut off.
-        let (left, tables) = of_database(session)?;
+        let (state, history) = of_folder(dir)?;
+        // An earlier copy may have been interrupted.
+        let (leftover, tables) = of_database(session)?;
         tables
             .all()
             .into_iter()
@@ -49,7 +50,7 @@ pub fn into_database(folder: &DataDir, session: &Arc<Session>) -> Result<[Conten
         let commit = state.iter().find(|(key, _)| *key == commit_key());
         let commit = commit.map(|(_, value)| read_number(value)).transpose();
         let commit = CommitNo(commit.map_err(Cause::new)?.unwrap_or(0));
-        let removed = left.into_iter().map(|(key, _)| (key, None));
+        let removed = leftover.into_iter().map(|(key, _)| (key, None));
         PostgresTree(Arc::clone(session))
             .commit(removed.chain(writes(&state)).collect(), commit)?;
         let copy = of_database(session)?;
@@ -58,27 +59,28 @@ pub fn into_database(folder: &DataDir, session: &Arc<Session>) -> Result<[Conten
     copied.map_err(|cause| CopyError(cause.to_string()))
 }
 
-/// Makes the stores of an empty data folder of a database; what both hold afterwards, the source first.
-pub fn into_folder(session: &Arc<Session>, folder: &DataDir) -> Result<[Contents; 2], CopyError> {
+/// Copies a database into an empty data directory. Returns summaries of the source and the
+/// destination, in that order.
+pub fn into_folder(session: &Arc<Session>, dir: &DataDir) -> Result<[Contents; 2], CopyError> {
     let copied = caught(|| {
         let (state, history) = of_database(session)?;
-        folder.record_format()?;
-        make(&folder.history(), |at| {
+        dir.record_format()?;
+        make(&dir.history(), |at| {
             copy_history(&history, &FjallTables::open(at)?)
         })?;
-        make(&folder.state(), |at| {
+        make(&dir.state(), |at| {
             sled_state::create_of(at, writes(&state).collect())
         })?;
-        let copy = of_folder(folder)?;
+        let copy = of_folder(dir)?;
         Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
     });
     copied.map_err(|cause| CopyError(cause.to_string()))
 }
 
-fn of_folder(folder: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {
+fn of_folder(dir: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {
     Ok((
-        sled_state::entries(&folder.state())?,
-        FjallTables::open(&folder.history())?,
+        sled_state::entries(&dir.state())?,
+        FjallTables::open(&dir.history())?,
     ))
 }
 

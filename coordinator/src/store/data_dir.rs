@@ -1,8 +1,8 @@
-//! The data folder: whose it is, and that only one process has it.
+//! Creates, identifies and locks the data directory.
 //!
-//! A folder is ours when it holds our mark. An empty one becomes ours; one with anything else in
-//! it is refused, for it may be somebody's home. In ours, files that we do not know are left
-//! alone.
+//! A marker file identifies a data directory. An empty directory is adopted. Any other directory
+//! without the marker is rejected, because it could be a user's home. Unknown files in a data
+//! directory are ignored.
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
@@ -19,89 +19,88 @@ use crate::{keys, provision};
 
 /// Identifies a data directory. Its first word is the data format of the embedded stores.
 const MARK: &str = "vigilmon.format";
-/// The mark of a directory without stores. Formats up to 13 always wrote it, and reject any other.
+/// The format marker of a directory without stores. Formats up to 13 always wrote it, and reject
+/// any other.
 const INITIAL_MARK: u32 = 1;
-/// Locked while a process has the folder.
+/// Locked by the process that uses the directory.
 const LOCK: &str = "lock";
-/// Says that the data is in PostgreSQL, and where: stores in the folder are out of date.
+/// Records the PostgreSQL database that holds the data. If this file exists, the embedded stores
+/// are stale.
 const IN_DATABASE: &str = "in-postgresql";
-/// What may lie in an empty folder: file systems make it.
+/// Created by file systems, and therefore allowed in an empty directory.
 pub(super) const LOST_AND_FOUND: &str = "lost+found";
 
-/// Our data folder, locked until this is dropped.
+/// The data directory, locked until this value is dropped.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
     lock: File,
-    /// The data format in the mark when the directory was opened.
+    /// The data format in the marker file when the directory was opened.
     format: u32,
 }
 
 impl Drop for DataDir {
     fn drop(&mut self) {
-        // By itself a lock ends with the last copy of its file, and a process that is just being
-        // started holds copies of all that are open.
+        // Closing releases the lock only with the last duplicate of the descriptor, and a child
+        // process that is being spawned holds duplicates of all open descriptors.
         let _ = self.lock.unlock();
     }
 }
 
-/// Why a data folder cannot be used. The message names the folder and the remedy.
+/// Why a data directory cannot be used. The message includes the path and the fix.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
-    /// It cannot be made, read or written.
+    /// The directory cannot be created, read or written.
     #[error("cannot use the data directory {}: {}. Alternatively, choose another directory with \
          --data", .folder.display(), volume::explain_unwritable_tree(.folder, .r#source))]
     Unusable {
-        /// The folder.
         folder: PathBuf,
         /// The cause. The raw identifier keeps it out of the error chain, which would print it
         /// again after the fix.
         r#source: io::Error,
     },
-    /// It holds something that is not ours.
+    /// The directory has no marker file and is not empty.
     #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
          directory with --data", .folder.display())]
     Foreign {
-        /// The folder.
         folder: PathBuf,
-        /// One of the things in it.
+        /// The name of an unexpected entry.
         found: String,
     },
-    /// Another process has it.
+    /// Another process holds the lock.
     #[error("the data directory {} is in use by another process; stop that process, or choose \
          another directory with --data", .folder.display())]
     InUse {
-        /// The folder.
         folder: PathBuf,
     },
-    /// Its data is in PostgreSQL.
+    /// The data was moved to PostgreSQL.
     #[error("the data in {} was moved to {database}; start with --store, or move it back with \
          `vigilmon-coordinator copy`. To use the old data in the directory instead, delete its \
          {IN_DATABASE} file", .folder.display())]
     InDatabase { folder: PathBuf, database: String },
-    /// It has stores of its own beside `--store`.
+    /// The directory contains embedded stores that `--store` would ignore.
     #[error("the data directory {at} contains an embedded store, which --store would ignore; move \
          the data with `vigilmon-coordinator copy --from {at} --to URL`, or choose another \
          directory with --data", at = .folder.display())]
     NotCopied { folder: PathBuf },
-    /// Another version wrote it.
+    /// The data format is newer than this version supports, or invalid.
     #[error("the data directory {} has data format {found}, but this version supports up to \
          {FORMAT}; run the version that wrote it or a newer one", .folder.display())]
     OtherFormat {
-        /// The folder.
         folder: PathBuf,
-        /// What the mark says.
+        /// The contents of the marker file.
         found: String,
     },
 }
 
 impl DataDir {
-    /// Takes the folder, makes it where it does not exist, and locks it.
+    /// Opens and locks the directory, creating it if necessary.
     ///
     /// If another user owns the directory, this sets the umask of the whole process to 077.
     ///
     /// # Errors
-    /// It is unusable, foreign, in use, or of another layout.
+    /// Fails if the directory is inaccessible, is not a data directory, is in use, or has an
+    /// unsupported format.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let unusable = |source| DataDirError::Unusable {
             folder: path.to_owned(),
@@ -149,19 +148,19 @@ impl DataDir {
         files::replace(&self.path.join(MARK), mark.as_bytes(), 0o600)
     }
 
-    /// Where it is.
+    /// The canonical path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Whether a folder has embedded stores. Nothing is made or locked.
+    /// Whether a directory has embedded stores. Does not create or lock anything.
     #[must_use]
     pub fn has_stores(path: &Path) -> bool {
         path.join(MARK).exists() && path.join("state").exists()
     }
 
-    /// Passes unless the data has moved to PostgreSQL.
+    /// Fails if the data was moved to PostgreSQL.
     pub fn check_embedded(&self) -> Result<(), DataDirError> {
         match fs::read_to_string(self.path.join(IN_DATABASE)) {
             Ok(database) => Err(DataDirError::InDatabase {
@@ -172,7 +171,7 @@ impl DataDir {
         }
     }
 
-    /// Passes unless it has stores that were not copied to PostgreSQL.
+    /// Fails if the directory has stores that were not copied to PostgreSQL.
     pub fn check_copied(&self) -> Result<(), DataDirError> {
         if Self::has_stores(&self.path) && self.check_embedded().is_ok() {
             return Err(DataDirError::NotCopied {
@@ -182,7 +181,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// Notes that the data is in this database, so that a start without `--store` is refused.
+    /// Records that the data is in `database`, so that starting without `--store` fails.
     pub fn mark_in_database(&self, database: &DatabaseUrl) -> Result<(), DataDirError> {
         let write = || {
             fs::write(self.path.join(IN_DATABASE), format!("{database}\n"))?;
@@ -194,7 +193,7 @@ impl DataDir {
         })
     }
 
-    /// Takes that note away.
+    /// Reverts `mark_in_database`.
     pub fn mark_embedded(&self) -> Result<(), DataDirError> {
         let removed = fs::remove_file(self.path.join(IN_DATABASE));
         removed.map_err(|source| DataDirError::Unusable {
@@ -211,7 +210,7 @@ impl DataDir {
         self.path.join("history")
     }
 
-    /// The newest file among the backups beside the stores, if there is one.
+    /// The newest file in the `backups` subdirectory.
     pub(super) fn newest_backup(&self) -> Option<PathBuf> {
         let files = fs::read_dir(self.path.join("backups")).ok()?;
         let files = files.filter_map(|entry| {
@@ -222,12 +221,12 @@ impl DataDir {
     }
 }
 
-/// Makes an empty folder ours.
+/// Initializes an empty directory as a data directory.
 fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<(), DataDirError> {
     for entry in fs::read_dir(path).map_err(&unusable)? {
         let name = entry.map_err(&unusable)?.file_name();
-        // The lock alone is left where a start was interrupted, or another one is on its way.
-        // A further coordinator is given the keys, and perhaps token files, before its first start.
+        // An interrupted or concurrent start can leave just the lock file. An additional
+        // coordinator receives the keys, and possibly token files, before its first start.
         let mut allowed = [LOST_AND_FOUND, LOCK, ".gitignore"]
             .into_iter()
             .chain(keys::FILES);

@@ -1,4 +1,5 @@
-//! The state on a storage engine: one thread numbers commits and writes them in groups.
+//! The persistent state store. One thread numbers the commits and writes them to a storage engine
+//! in groups.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,12 +16,12 @@ use super::record::state::{
 use super::record::{RECORDS_PER_PACK, Seal};
 use super::{Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError};
 
-/// One ordered tree of keys and values: all that the state asks of a storage engine. All calls block.
+/// An ordered key-value map, implemented by each storage engine. All calls block.
 pub(super) trait Tree: Send {
-    /// Writes a group of commits, all or nothing; durable when it returns.
+    /// Writes a group of commits atomically. Durable on return.
     fn commit(&mut self, writes: Vec<Write>, last: CommitNo) -> Result<(), Cause>;
 
-    /// Everything, in order.
+    /// All entries, in key order.
     fn entries(&self) -> Result<Vec<Entry>, Cause>;
 
     /// The first `limit` entries whose keys start with `prefix`, in order.
@@ -29,7 +30,7 @@ pub(super) trait Tree: Send {
     /// Bytes on disk.
     fn size(&self) -> Result<u64, Cause>;
 
-    /// Counts the syncs of files that this process makes.
+    /// The number of file syncs by this process.
     fn syncs(&self) -> Arc<AtomicU64> {
         Arc::default()
     }
@@ -39,7 +40,7 @@ pub(super) trait Tree: Send {
     }
 }
 
-/// See the module.
+/// The state store on sled or PostgreSQL.
 pub struct DiskState {
     owner: Owner<Writer>,
     seal: Arc<dyn Seal>,
@@ -50,13 +51,13 @@ pub struct DiskState {
 pub(super) enum Request {
     Load(Reply<Vec<Entry>>),
     Rows(Reply<Vec<Entry>>),
-    /// The writes are taken when they are made.
+    /// The writer moves the writes out.
     Commit(Option<Writes>, Reply<CommitNo>),
     Pending(usize, Reply<Vec<PendingRecord>>),
     Size(Reply<u64>),
 }
 
-/// The tree in the hands of its owner thread.
+/// The state of the owner thread.
 pub(super) struct Writer {
     tree: Box<dyn Tree>,
     pub(super) commit: CommitNo,
@@ -65,7 +66,7 @@ pub(super) struct Writer {
 }
 
 impl DiskState {
-    /// The state in a tree whose newest commit is `commit`.
+    /// Opens the store on a tree whose newest commit is `commit`.
     pub(super) fn on(
         tree: Box<dyn Tree>,
         commit: CommitNo,
@@ -81,12 +82,12 @@ impl DiskState {
         })
     }
 
-    /// All records, those on their way to the history included.
+    /// All entries, including pending history records.
     pub(super) async fn records(&self) -> Result<Vec<Entry>, StoreError> {
         self.owner.ask(Request::Load).await
     }
 
-    /// The newest acknowledged commit, as it grows.
+    /// A shared counter with the number of the newest acknowledged commit.
     pub(super) fn committed(&self) -> Arc<AtomicU64> {
         Arc::clone(&self.committed)
     }
@@ -213,14 +214,14 @@ impl Writer {
         }
     }
 
-    /// Commits all that the group wants committed, at once, and answers those requests.
+    /// Writes all commits of the group in one transaction, and replies to their requests.
     fn commit_all(&mut self, group: &mut [Request]) -> Result<(), Cause> {
         let mut writes = Vec::new();
         let mut last = self.commit;
         for request in group.iter_mut() {
-            if let Request::Commit(own, _) = request {
+            if let Request::Commit(request_writes, _) = request {
                 last = CommitNo(last.0 + 1);
-                writes.extend(own.take().into_iter().flat_map(|own| own.numbered(last)));
+                writes.extend(request_writes.take().into_iter().flat_map(|request_writes| request_writes.numbered(last)));
             }
         }
         if last == self.commit {

@@ -1,13 +1,13 @@
-//! What goes wrong with a store, and that it stays wrong.
+//! Store errors, and the health state that retains the first failure.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
 use std::sync::OnceLock;
 
-/// Why a store refused.
+/// A failed store operation.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum StoreError {
-    /// Reading or writing failed; the store takes no more until a restart.
+    /// A read or write failed. The store rejects all calls until a restart.
     #[error(
         "the {store} store in {folder} failed: {cause}; free up space or repair the disk, then \
          restart"
@@ -15,24 +15,23 @@ pub enum StoreError {
     Failed {
         /// `state` or `history`.
         store: &'static str,
-        /// Where it lives.
+        /// The store's directory.
         folder: String,
-        /// What happened.
         cause: String,
     },
-    /// PostgreSQL failed, or another coordinator leads; the store takes no more in this term.
+    /// PostgreSQL failed, or another coordinator is the leader. The store rejects all calls for the
+    /// rest of this leadership term.
     #[error("{0}")]
     Database(String),
-    /// A record is none that this version can read.
+    /// This version cannot decode a record.
     #[error(
         "the {store} store contains a record ({record}) that this version cannot read: {cause}"
     )]
     Unreadable {
         /// `state` or `history`.
         store: &'static str,
-        /// What kind of record.
+        /// The record type.
         record: &'static str,
-        /// What is wrong with it.
         cause: String,
     },
     /// The store was closed.
@@ -43,7 +42,8 @@ pub enum StoreError {
     },
 }
 
-/// Whether a store has failed. The first failure sticks: a log with a hole is worse than none.
+/// Whether a store has failed. The first failure is permanent, because further writes would leave a
+/// gap in the log.
 #[derive(Debug, Default)]
 pub struct Health(OnceLock<StoreError>);
 
@@ -54,7 +54,7 @@ impl Health {
         self.0.get().cloned()
     }
 
-    /// Passes while nothing failed.
+    /// Checks that the store has not failed.
     ///
     /// # Errors
     /// The first failure.
@@ -62,17 +62,17 @@ impl Health {
         self.failure().map_or(Ok(()), Err)
     }
 
-    /// Notes a failure and returns the first one.
+    /// Records a failure, and returns the first one recorded.
     pub(crate) fn fail(&self, error: StoreError) -> StoreError {
         self.0.get_or_init(|| error).clone()
     }
 }
 
-/// Why an engine could not do something, in one line.
+/// A one-line storage engine error.
 #[derive(Debug)]
 pub(super) struct Cause {
     text: String,
-    /// The disk or its rights are at fault, not what lies on it.
+    /// The cause is disk space or permissions, not corrupt data.
     pub(super) is_of_disk: bool,
 }
 

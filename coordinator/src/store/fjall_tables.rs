@@ -1,8 +1,8 @@
-//! Ordered tables on disk in fjall 3: the only file that names it.
+//! History tables on fjall 3. No other file uses fjall.
 //!
-//! An LSM tree suits what only grows: it writes in order, compresses, and gives space back for
-//! whole keyspaces, so each day's results have one of their own and are dropped with it. A batch
-//! is atomic over all tables. Memory is bounded by the cache and by small write buffers.
+//! An LSM tree suits append-only data: it writes sequentially, compresses, and can free whole
+//! keyspaces. Each day's results therefore have their own keyspace. A batch is atomic across
+//! tables. Memory is bounded by the cache and by small write buffers.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -19,7 +19,7 @@ use super::tables::{Put, Show, Table, Tables};
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
 const OPEN_FILES_MAX: usize = 128;
-/// How much is written before the log is cut: the smallest that fjall takes. A start reads it.
+/// The journal size limit, set to fjall's minimum because startup replays the journal.
 const JOURNAL_BYTES: u64 = 64 * 1024 * 1024;
 /// The size of a table's files, in write buffers. Smaller buffers need smaller files, or each compaction
 /// would rewrite more old data for the same amount of new data.
@@ -68,16 +68,13 @@ fn text(error: fjall::Error) -> Cause {
 }
 
 impl FjallTables {
-    /// Opens the tables in a folder, or makes them.
-    ///
-    /// # Errors
-    /// What went wrong.
-    pub(super) fn open(folder: &Path) -> Result<Self, Cause> {
-        let db = Database::builder(folder)
+    /// Opens or creates the tables in a directory.
+    pub(super) fn open(dir: &Path) -> Result<Self, Cause> {
+        let db = Database::builder(dir)
             .cache_size(CACHE_BYTES)
             .max_cached_files(Some(OPEN_FILES_MAX))
             .max_journaling_size(JOURNAL_BYTES)
-            // Tables compress what they keep; the journal is short-lived.
+            // Tables are compressed, and the journal is short-lived.
             .journal_compression(CompressionType::None)
             .worker_threads(WORKERS)
             .open()
@@ -139,7 +136,7 @@ impl Tables for FjallTables {
         let mut last: Option<(Table, Keyspace)> = None;
         for (table, key, value) in puts {
             let keyspace = match last.take() {
-                Some((of, keyspace)) if of == table => keyspace,
+                Some((previous, keyspace)) if previous == table => keyspace,
                 _ => self.table(table)?,
             };
             match value {

@@ -1,4 +1,4 @@
-//! The history: what is appended to it and asked of it.
+//! The record and query types of the history store.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -17,11 +17,11 @@ use vigilmon_common::uptime::{Mark, Marked, Span};
 
 use super::CommitNo;
 
-/// How old a group of results is before it is sorted by monitor. A reader looks through all that are
-/// younger, and through those that came since the last sorting.
+/// The minimum age at which a result group is compacted into per-monitor blocks. Readers scan all
+/// groups that are not yet compacted.
 pub const SEAL_AGE: Duration = Duration::from_mins(6);
 
-/// Numbers groups of results, from 1, over restarts.
+/// The sequence number of a result group. It starts at 1 and continues across restarts.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct HistoryNo(pub u64);
 
@@ -30,12 +30,11 @@ pub struct HistoryNo(pub u64);
 pub struct RegionResult {
     /// The region of the agent.
     pub region: Region,
-    /// What the check saw.
     pub result: CheckResult,
 }
 
 impl RegionResult {
-    /// The key under which it is stored once.
+    /// The key by which results are deduplicated.
     #[must_use]
     pub fn natural_key(&self) -> (MonitorId, AgentId, Run) {
         (self.result.monitor, self.result.agent, self.result.run)
@@ -49,7 +48,7 @@ impl RegionResult {
         }
     }
 
-    /// What summaries take of it.
+    /// The fields used in response time summaries.
     pub(super) fn timing(&self) -> Timing {
         Timing {
             agent: self.result.agent,
@@ -66,40 +65,36 @@ impl RegionResult {
 /// A group of results as it was appended.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Chunk {
-    /// Its number.
     pub no: HistoryNo,
-    /// Whether it came by a Backfill: its results make no votes.
+    /// Whether the results were backfilled, and therefore do not count as votes.
     pub back_filled: bool,
-    /// The results, in the order of the call.
+    /// The results, in the order in which they were appended.
     pub results: Vec<RegionResult>,
 }
 
-/// A ping and what is kept of its body.
+/// A ping and the retained part of its body.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct StoredPing {
-    /// The ping.
     pub ping: Ping,
-    /// Its body; `None` where it had none, or none of it is kept.
+    /// `None` if the ping had no body or none of it is retained.
     pub body: Option<Bytes>,
 }
 
-/// In which of its heartbeat's places a ping lies: the newest takes that of the oldest.
+/// The index of a ping in its heartbeat's ring buffer.
 pub(super) fn ping_place(ping: &Ping) -> u8 {
     u8::try_from(ping.n % PINGS_KEPT as u64).expect("fewer than 256 are kept")
 }
 
-/// Which results of a monitor are wanted.
+/// A query for a monitor's results.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ResultQuery {
-    /// The monitor.
     pub monitor: MonitorId,
-    /// Only of this region.
+    /// `None` matches all regions.
     pub region: Option<Region>,
-    /// Started at or after this.
+    /// The earliest start time, inclusive.
     pub from: Time,
-    /// Started before this.
+    /// The latest start time, exclusive.
     pub to: Time,
-    /// At most this many.
     pub limit: usize,
 }
 
@@ -115,14 +110,15 @@ impl ResultQuery {
         }
     }
 
-    /// Whether a result is one of those wanted, the limit aside.
+    /// Whether a result matches the query, ignoring the limit.
     pub(super) fn takes(&self, found: &RegionResult) -> bool {
         found.result.monitor == self.monitor
             && (self.from..self.to).contains(&found.result.started)
             && self.region.as_ref().is_none_or(|r| *r == found.region)
     }
 
-    /// Newest first, each natural key once (the earliest start of it), no more than the limit.
+    /// Deduplicates by natural key (keeping the earliest start), sorts newest first, and applies
+    /// the limit.
     pub(super) fn select(&self, mut found: Vec<RegionResult>) -> Vec<RegionResult> {
         found.sort_by_key(|r| (r.result.agent, r.result.run, r.result.started));
         found.dedup_by_key(|r| r.natural_key());
@@ -145,8 +141,8 @@ pub(super) fn day_of(time: Time) -> i64 {
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
-/// The time under which a mark is kept: its end. That the engine ran is marked again every minute
-/// with a later end, so it lies under its begin.
+/// The time by which a mark is indexed, normally its end. A `Running` mark is rewritten every
+/// minute with a later end, so it is indexed by its start.
 pub(super) fn kept_under(mark: &Mark) -> Time {
     match mark.what {
         Marked::Running => mark.from,
@@ -154,13 +150,13 @@ pub(super) fn kept_under(mark: &Mark) -> Time {
     }
 }
 
-/// The hour of its day, UTC.
+/// The hour of the day in UTC.
 pub(super) fn hour_of_day(time: Time) -> u8 {
     let hour = time.as_millis().rem_euclid(DAY_MILLIS) / (60 * 60 * 1000);
     u8::try_from(hour).expect("a day has 24 hours")
 }
 
-/// Months since the begin of year 0, UTC: summaries are dropped by the month of their hour.
+/// Months since the start of year 0, in UTC. Summaries expire by month.
 pub(super) fn month_of(time: Time) -> i32 {
     let at = jiff::Timestamp::from_millisecond(time.as_millis());
     let date = at.map(|at| at.to_zoned(jiff::tz::TimeZone::UTC).date());
@@ -169,8 +165,8 @@ pub(super) fn month_of(time: Time) -> i32 {
     })
 }
 
-/// How long after its end an hour is summarised: by then its results are sealed, save late ones, which
-/// have it summarised again.
+/// The delay between the end of an hour and its summary, by which time its results are compacted.
+/// Late results cause the summary to be recomputed.
 pub const SUMMARY_AGE: Duration = Duration::from_mins(20);
 
 /// Whether an hour is old enough to be summarised.
@@ -178,24 +174,20 @@ pub(super) fn is_due(hour: Time, now: Time) -> bool {
     hour + HOUR + SUMMARY_AGE <= now
 }
 
-/// One thing for the history, beside results.
+/// A record for the history store, other than a result.
 #[derive(Clone, Debug, PartialEq)]
 pub enum HistoryRecord {
-    /// Somebody did something.
     Audit(AuditEntry),
-    /// A notification was tried.
     Delivery(DeliveryRecord),
-    /// An agent was, or is, assigned to a monitor.
     Span(AssignmentSpan),
-    /// A closed incident leaves the state.
+    /// A closed incident that is archived from the state store.
     Incident(Box<Incident>),
-    /// Watchers are told of a transition.
     Event(EventRecord),
 }
 
 impl HistoryRecord {
-    /// As it is kept: an event and an audit entry know the commit that brought them, which tells
-    /// in which order those of one millisecond came.
+    /// Assigns events and audit entries their commit position, which orders records with the same
+    /// timestamp.
     pub(super) fn placed(mut self, id: PendingId) -> Self {
         match &mut self {
             Self::Event(event) => event.cursor = id,
@@ -206,12 +198,11 @@ impl HistoryRecord {
     }
 }
 
-/// Where a record waits in the state: its commit and its place within it.
+/// The position of a pending history record: its commit and its index in that commit.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct PendingId {
-    /// The commit that brought it.
     pub commit: CommitNo,
-    /// Its place among the changes of that commit.
+    /// The index among the commit's changes.
     pub place: u32,
 }
 
@@ -222,7 +213,7 @@ impl PendingId {
         place: 0,
     };
 
-    /// Behind every record of a commit.
+    /// The position after every record of a commit.
     #[must_use]
     pub const fn end_of(commit: CommitNo) -> Self {
         let place = u32::MAX;
@@ -230,103 +221,95 @@ impl PendingId {
     }
 }
 
-/// A record on its way from the state to the history.
+/// A record that is committed to the state store and not yet moved to the history store.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PendingRecord {
-    /// Where it waits.
     pub id: PendingId,
-    /// What it is.
     pub record: HistoryRecord,
 }
 
-/// That somebody did something.
+/// An entry in the audit log.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AuditEntry {
-    /// Where it stands among entries of one moment; [`PendingId::START`] until it is committed.
+    /// Orders entries with the same timestamp. [`PendingId::START`] until the entry is committed.
     pub place: PendingId,
-    /// When.
     pub at: Time,
-    /// Who: a token's label or id, or a part of Vigilmon.
+    /// A token's label or ID, or a Vigilmon component.
     pub actor: String,
-    /// What, such as `monitor.create`.
+    /// For example `monitor.create`.
     pub action: String,
-    /// To what, by kind and id: `monitor 0192…`.
+    /// The type and ID of the affected object: `monitor 0192…`.
     pub object: String,
-    /// What it is called.
+    /// The object's name.
     pub name: String,
-    /// What changed, in one line; carries no secret.
+    /// A one-line description of the change, without secrets.
     pub detail: String,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// What watchers are told of a transition.
+/// A transition in the event stream.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct EventRecord {
-    /// Where it stands among all events; [`PendingId::START`] until it is committed.
+    /// The position in the stream. [`PendingId::START`] until the event is committed.
     pub cursor: PendingId,
-    /// When it was decided.
+    /// When the transition was decided.
     pub at: Time,
-    /// Its type, such as `incident.opened`.
+    /// The event type, such as `incident.opened`.
     pub event: String,
-    /// What it is about: the `data` of webhooks, as JSON.
+    /// The JSON payload, as in the `data` field of webhooks.
     pub data: String,
-    /// The project that it belongs to.
     pub project: ProjectId,
 }
 
-/// One attempt to deliver a notification, or that it was settled without one.
+/// A delivery attempt, or the final outcome of a notification that was never attempted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DeliveryRecord {
-    /// The outbox row.
+    /// The ID of the outbox entry.
     pub row: u64,
-    /// The notification's key.
+    /// The notification's idempotency key.
     pub key: String,
-    /// The channel.
     pub channel: ChannelId,
-    /// The incident, when it is about one.
     pub incident: Option<IncidentId>,
     /// The event's type, such as `incident.opened`.
     pub event: String,
-    /// Which attempt, from 1; 0 when it was settled without one.
+    /// The attempt number, starting at 1, or 0 if there was no attempt.
     pub attempt: u32,
     /// When the attempt began.
     pub at: Time,
-    /// How long it took.
+    /// The duration of the attempt.
     pub took: Duration,
-    /// What became of it.
     pub result: DeliveryResult,
-    /// One line for people: `204 No Content`, `connection refused`; carries no secret.
+    /// One human-readable line without secrets, such as `204 No Content` or `connection refused`.
     pub detail: String,
-    /// What the message says first; empty in records of before it was kept.
+    /// The notification's subject line. Empty in records from older versions.
     pub subject: String,
-    /// The message itself, once it is settled, so that it can be sent again.
+    /// The notification, kept for resending once its outcome is final.
     pub message: Option<KeptMessage>,
-    /// The one receiver of the channel that it went to; `None`: the channel as a whole.
+    /// The single recipient addressed, or `None` for the whole channel.
     pub receiver: Option<String>,
-    /// Which of several receivers did not take it.
+    /// Rejections by individual recipients.
     pub refusals: Vec<RefusalRecord>,
 }
 
-/// That a receiver of a channel with several did not take a message.
+/// A rejection by one of a channel's recipients.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RefusalRecord {
-    /// Who.
+    /// The recipient.
     pub receiver: String,
-    /// What was answered.
+    /// The server's response.
     pub detail: String,
-    /// Whether it is not asked again about this message.
+    /// Whether the notification will not be retried for this recipient.
     pub is_final: bool,
 }
 
 impl DeliveryRecord {
-    /// Whether it is of a `channel test`.
+    /// Whether the delivery came from `channel test`.
     #[must_use]
     pub fn is_test(&self) -> bool {
         self.event == "test"
     }
 
-    /// Its place among those of its channel.
+    /// The position in the channel's delivery log.
     #[must_use]
     pub const fn place(&self) -> DeliveryPlace {
         DeliveryPlace {
@@ -337,19 +320,18 @@ impl DeliveryRecord {
     }
 }
 
-/// A delivery's place among those of its channel, by time.
+/// A position in a channel's delivery log, ordered by time.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct DeliveryPlace {
     /// When the attempt began.
     pub at: Time,
-    /// The outbox row.
+    /// The ID of the outbox entry.
     pub row: u64,
-    /// Which attempt.
     pub attempt: u32,
 }
 
 impl DeliveryPlace {
-    /// Behind all of them.
+    /// The position after all deliveries.
     pub const END: Self = Self {
         at: Time::FAR_FUTURE,
         row: 0,
@@ -357,36 +339,35 @@ impl DeliveryPlace {
     };
 }
 
-/// What of a settled row is kept beside its record.
+/// The content of a finished outbox entry, stored with its delivery record.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct KeptMessage {
     /// The transition's number within its subject.
     pub seq: u32,
-    /// Of which channel's undelivered message it is a copy.
+    /// For a copy of an undelivered notification, the original channel.
     pub copy_of: Option<ChannelId>,
     /// The webhook body.
     pub body: String,
-    /// Display names of regions, as they were.
+    /// The regions' display names at the time.
     pub region_names: BTreeMap<Region, String>,
 }
 
-/// What became of an attempt.
+/// The outcome of a delivery attempt.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum DeliveryResult {
-    /// The receiver took it.
+    /// The recipient accepted the notification.
     Sent,
-    /// It failed and is tried again.
+    /// The attempt failed and will be retried.
     Failed,
-    /// It is given up.
+    /// Delivery was abandoned.
     Dead,
-    /// It was not to be sent.
+    /// The notification was deliberately not sent.
     Suppressed,
-    /// A later message says it.
+    /// A later notification replaced this one.
     Superseded,
 }
 
 impl DeliveryResult {
-    /// All of them.
     pub const ALL: [Self; 5] = [
         Self::Sent,
         Self::Failed,
@@ -395,7 +376,7 @@ impl DeliveryResult {
         Self::Superseded,
     ];
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -408,25 +389,24 @@ impl DeliveryResult {
     }
 }
 
-/// A span in which an agent was to check a monitor. What was observed is judged against these.
+/// A period in which an agent was assigned to a monitor. Observed results are compared with these
+/// periods.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AssignmentSpan {
-    /// The monitor.
     pub monitor: MonitorId,
-    /// The agent.
     pub agent: AgentId,
     /// The agent's region.
     pub region: Region,
-    /// The interval during it.
+    /// The check interval during the span.
     pub interval: Duration,
-    /// Its begin; with monitor and agent its key.
+    /// The start. The monitor, the agent and this time form the key.
     pub from: Time,
-    /// Its end; `None` while it lasts. Recorded again when it ends.
+    /// The end, or `None` while ongoing. The span is stored again when it ends.
     pub until: Option<Time>,
 }
 
 impl AssignmentSpan {
-    /// Whether a part of it lies in `from..to`.
+    /// Whether the span overlaps `from..to`.
     pub(super) fn touches(&self, from: Time, to: Time) -> bool {
         self.from < to && self.until.is_none_or(|until| until > from)
     }

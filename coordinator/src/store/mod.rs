@@ -1,24 +1,25 @@
-//! Stores: what lasts. Small state that changes seldom, and history that only grows.
+//! The storage interfaces and their guarantees.
 //!
 //! # Two stores
-//! [`StateStore`] keeps what the coordinator *is* (monitors, tokens, open incidents, unsent
-//! messages): small, read whole at start, changed by atomic commits. [`HistoryStore`] keeps what
-//! *happened* (results, audit, deliveries): large, append-only, dropped by the day. Nothing that
-//! grows with the number of results goes into the state.
 //!
-//! # The promise
-//! What a call acknowledged is on the disk: each returns after a real `fsync`. After a crash a
-//! store reopens as a prefix of its commits that includes every acknowledged one. The first
-//! storage error sticks: later calls fail with it and [`Health`] says so; a storage error is
-//! never a verdict.
+//! [`StateStore`] holds the current state, such as monitors, tokens, open incidents and the outbox.
+//! It is small, loaded in full at startup, and changed by atomic commits. [`HistoryStore`] holds
+//! results, audit entries and deliveries. It is large and append-only, and expires by day. Nothing
+//! that grows with the number of results belongs in the state store.
 //!
-//! # How records reach the history
-//! Audit entries, deliveries and assignment spans are written with the change that they are
-//! about, as [`Change::Record`]: one commit, so neither exists without the other. [`Stores::settle`]
-//! then moves them over; the history takes the same record twice without harm.
+//! # Durability
 //!
-//! # What this module does not do
-//! It decides nothing and reads no clock. Which commit comes when is the engine's order.
+//! A write returns only after an `fsync`. After a crash, a store reopens with a prefix of its
+//! commits that includes every acknowledged one. The first storage error is permanent: later calls
+//! return it, and [`Health`] reports it. A storage error never determines a monitor's verdict.
+//!
+//! # Pending records
+//!
+//! Audit entries, deliveries and assignment spans are committed atomically with the change that
+//! they describe, as [`Change::Record`]. [`Stores::settle`] then moves them to the history store,
+//! where writes are idempotent.
+//!
+//! This module makes no decisions and reads no clock. The engine determines the order of commits.
 
 use std::sync::Arc;
 
@@ -72,17 +73,18 @@ pub use record::{Plain, Seal, SealError};
 /// The name of [`DiskState`] in the first release.
 pub type SledState = DiskState;
 
-/// The format of stored records. It grows with each change of their messages: a coordinator that does
-/// not know the format of a database never leads, since it would drop the fields that it does not know.
+/// The format version of stored records. Increment it with every change to their protobuf messages.
+/// A coordinator never becomes leader of a database with an unknown format, because it would drop
+/// unknown fields.
 pub const FORMAT: u32 = 14;
 
-/// A key of the state and its value, as engines keep them.
+/// A raw key and value.
 pub type Entry = (Vec<u8>, Vec<u8>);
 
-/// What the coordinator is: small, atomic, read whole at start.
+/// The coordinator's current state: small, changed atomically, and loaded in full at startup.
 #[async_trait]
 pub trait StateStore: Send + Sync {
-    /// Everything that is stored.
+    /// Loads the entire state.
     ///
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
@@ -96,17 +98,16 @@ pub trait StateStore: Send + Sync {
         Ok(self.load().await?.rows.into_values().collect())
     }
 
-    /// Everything that is stored as of one commit, as keys and values, save records on their way
-    /// to the history.
+    /// A consistent snapshot of all raw entries, except pending history records.
     ///
     /// # Errors
     /// The store failed.
     async fn export(&self) -> Result<Vec<Entry>, StoreError>;
 
-    /// Makes all changes or none, in order; durable when it returns.
+    /// Applies the changes atomically and in order. Durable on return.
     ///
     /// # Errors
-    /// The store failed, now or before. Whether the changes were made is unknown until a restart.
+    /// The store failed. Whether the changes were applied is unknown until a restart.
     async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError>;
 
     /// Records that wait for their move to the history, oldest first. There are at most `limit`, except
@@ -122,56 +123,55 @@ pub trait StateStore: Send + Sync {
     /// The store failed.
     async fn size(&self) -> Result<u64, StoreError>;
 
-    /// Whether it has failed.
     fn health(&self) -> &Health;
 
-    /// Writes out everything and ends the store's threads; later calls fail.
+    /// Flushes the store and stops its threads. Later calls fail.
     ///
     /// # Errors
     /// The store failed.
     async fn close(&self) -> Result<(), StoreError>;
 }
 
-/// What happened: large, append-only, with retention.
+/// Past results and events: large, append-only, and subject to retention.
 #[async_trait]
 pub trait HistoryStore: Send + Sync {
-    /// Stores a group of results; durable when it returns. Storing one twice is harmless.
+    /// Stores a group of results. Durable on return. Duplicates are harmless.
     ///
     /// # Errors
-    /// The store failed, now or before.
+    /// The store failed.
     async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
 
-    /// Stores a group of results that came by a Backfill; durable when it returns. The group is
-    /// marked so that no start takes its results for live ones.
+    /// Stores a group of backfilled results. Durable on return. The group is marked so that replay
+    /// does not treat its results as live.
     ///
     /// # Errors
-    /// The store failed, now or before.
+    /// The store failed.
     async fn append_back_filled(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
 
-    /// Stores records; durable when it returns. Storing one twice is harmless.
+    /// Stores records. Durable on return, and idempotent.
     ///
     /// # Errors
-    /// The store failed, now or before.
+    /// The store failed.
     async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError>;
 
     /// The number of the newest group of results; 0 before the first.
     fn last(&self) -> HistoryNo;
 
-    /// Groups of results above `after` in their order, at most `limit` of them: what must be
-    /// applied again at start. Those that [`Self::seal`] took are no longer here.
+    /// Up to `limit` result groups numbered above `after`, in order, for replay at startup.
+    /// Excludes the groups that [`Self::seal`] has compacted.
     ///
     /// # Errors
     /// The store failed.
     async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError>;
 
-    /// A monitor's results, newest first, each natural key once.
+    /// A monitor's results, newest first, deduplicated by natural key.
     ///
     /// # Errors
     /// The store failed.
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
 
-    /// A monitor's results that started in a period, in any order, each natural key once. Unless
-    /// overridden, none is marked as backfilled.
+    /// A monitor's results that started in a period, in any order, deduplicated by natural key.
+    /// Unless overridden, none is marked as backfilled.
     ///
     /// # Errors
     /// The store failed.
@@ -184,8 +184,8 @@ pub trait HistoryStore: Send + Sync {
         Ok(found.into_iter().map(|one| one.recorded(false)).collect())
     }
 
-    /// A project's incidents that left the state, of one monitor or of all, decided before `before`,
-    /// newest first. Unless overridden, only `default` has any.
+    /// A project's archived incidents decided before `before`, newest first, optionally for one
+    /// monitor. Unless overridden, only `default` has any.
     ///
     /// # Errors
     /// The store failed.
@@ -251,7 +251,7 @@ pub trait HistoryStore: Send + Sync {
         limit: usize,
     ) -> Result<Vec<DeliveryRecord>, StoreError>;
 
-    /// A monitor's assignment spans that touch `from..to`, oldest first.
+    /// A monitor's assignment spans that overlap `from..to`, oldest first.
     ///
     /// # Errors
     /// The store failed.
@@ -262,7 +262,7 @@ pub trait HistoryStore: Send + Sync {
         to: Time,
     ) -> Result<Vec<AssignmentSpan>, StoreError>;
 
-    /// Events behind a cursor, oldest first.
+    /// The events after a cursor, oldest first.
     ///
     /// # Errors
     /// The store failed.
@@ -285,12 +285,12 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn events_dropped(&self) -> Result<PendingId, StoreError>;
 
-    /// Stores a group of pings, in the order of their numbers, which all are above
-    /// [`Self::last_ping`]; drops the bodies of the pings named. Durable when it returns: in the
-    /// log, to be applied again at a start, and among the last pings of their heartbeats.
+    /// Appends pings to the replay log and to their heartbeats' recent pings, and deletes the
+    /// bodies in `drop_bodies`. Sequence numbers must be ascending and above [`Self::last_ping`].
+    /// Durable on return.
     ///
     /// # Errors
-    /// The store failed, now or before.
+    /// The store failed.
     async fn append_pings(
         &self,
         pings: Vec<StoredPing>,
@@ -300,46 +300,47 @@ pub trait HistoryStore: Send + Sync {
     /// The number of the newest ping that was stored; 0 before the first.
     fn last_ping(&self) -> u64;
 
-    /// Pings of the log above `after` in their order, at most `limit` of them: what must be
-    /// applied again at start. Those of heartbeats that were removed may be among them.
+    /// Up to `limit` logged pings numbered above `after`, in order, for replay at startup. May
+    /// include pings of removed heartbeats.
     ///
     /// # Errors
     /// The store failed.
     async fn replay_pings(&self, after: u64, limit: usize) -> Result<Vec<Ping>, StoreError>;
 
-    /// A heartbeat's last pings, newest first: at most `limit`, and no more than are kept.
+    /// Up to `limit` of a heartbeat's retained pings, newest first.
     ///
     /// # Errors
     /// The store failed.
     async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError>;
 
-    /// What is kept of the body of the ping with this number.
+    /// The retained part of a ping's body.
     ///
     /// # Errors
     /// The store failed.
     async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError>;
 
-    /// Drops groups of the log that hold nothing above `up_to`, save the newest one, which keeps
-    /// the numbers growing. A heartbeat's last pings stay.
+    /// Deletes the log groups with no ping above `up_to`, except the newest group, which preserves
+    /// the sequence number. Each heartbeat's recent pings remain.
     ///
     /// # Errors
     /// The store failed.
     async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError>;
 
-    /// Drops a heartbeat's last pings, and the bodies of the pings named. The log is left as it is.
+    /// Deletes a heartbeat's recent pings and the listed bodies. Does not change the log.
     ///
     /// # Errors
     /// The store failed.
     async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError>;
 
-    /// Stores what uptime is made of; durable when it returns. Storing it twice is harmless.
+    /// Stores marks, the periods from which uptime is calculated. Durable on return, and
+    /// idempotent.
     ///
     /// # Errors
-    /// The store failed, now or before.
+    /// The store failed.
     async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError>;
 
-    /// What uptime since a time is made of: all marks that did not end before it, and perhaps some
-    /// of the hour before; with the outages of incidents that left the state.
+    /// All marks that did not end before `since`, including the outages of archived incidents. May
+    /// also return marks from the preceding hour.
     ///
     /// # Errors
     /// The store failed.
@@ -351,23 +352,23 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError>;
 
-    /// Sorts groups of results by monitor, so that reading one does not scan all. Takes those up
-    /// to `applied` that are older than [`SEAL_AGE`]; returns how many results
-    /// it took. To be called every few minutes: the rarer, the more results a block has, and the more
-    /// groups a reader looks through.
+    /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
+    /// all results. Covers the groups up to `applied` that are older than [`SEAL_AGE`], and returns
+    /// the number of results. Call it every few minutes: a longer interval gives larger blocks, but
+    /// leaves more groups for readers to scan.
     ///
     /// # Errors
     /// The store failed.
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError>;
 
-    /// Takes a small step in summarising sealed hours that ended [`SUMMARY_AGE`] ago or earlier and
-    /// have no summary, or got results since it was made. Whether there may be more to do.
+    /// Summarizes a small batch of compacted hours that ended at least [`SUMMARY_AGE`] ago and
+    /// whose summary is missing or stale. Returns whether more work may remain.
     ///
     /// # Errors
     /// The store failed.
     async fn summarise(&self, now: Time) -> Result<bool, StoreError>;
 
-    /// A monitor's response times in the points of a span; one without results is absent.
+    /// A monitor's response times for each step of a span. Steps without results are omitted.
     ///
     /// # Errors
     /// The store failed.
@@ -383,8 +384,8 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError>;
 
-    /// Drops the results of all days that ended before `time` and are summarised, and the events of
-    /// before it.
+    /// Deletes the results of all summarized days that ended before `time`, and the events before
+    /// `time`.
     ///
     /// # Errors
     /// The store failed.
@@ -402,32 +403,28 @@ pub trait HistoryStore: Send + Sync {
     /// The store failed.
     async fn size(&self) -> Result<u64, StoreError>;
 
-    /// Whether it has failed.
     fn health(&self) -> &Health;
 
-    /// Writes out everything and ends the store's threads; later calls fail.
+    /// Flushes the store and stops its threads. Later calls fail.
     ///
     /// # Errors
     /// The store failed.
     async fn close(&self) -> Result<(), StoreError>;
 }
 
-/// Most records that one step of [`Stores::settle`] moves.
+/// The batch size of [`Stores::settle`], in records.
 const SETTLE_MAX: usize = 1024;
 
 /// Both stores of a coordinator.
 #[derive(Clone)]
 pub struct Stores {
-    /// What it is.
     pub state: Arc<dyn StateStore>,
-    /// What happened.
     pub history: Arc<dyn HistoryStore>,
-    /// One move at a time: an earlier one must not put back what a later one has changed.
+    /// Serializes `settle`, so that an earlier call cannot overwrite a later call's records.
     settling: Arc<Mutex<()>>,
 }
 
 impl Stores {
-    /// Both.
     #[must_use]
     pub fn new(state: Arc<dyn StateStore>, history: Arc<dyn HistoryStore>) -> Self {
         Self {
@@ -437,12 +434,12 @@ impl Stores {
         }
     }
 
-    /// Moves records that were committed with changes over to the history; returns how many.
+    /// Moves pending records from the state store to the history store, and returns their number.
     ///
     /// # Errors
-    /// A store failed. What was not moved stays and is moved by the next call.
+    /// A store failed. The remaining records stay pending for the next call.
     pub async fn settle(&self) -> Result<usize, StoreError> {
-        let _one = self.settling.lock().await;
+        let _guard = self.settling.lock().await;
         let mut moved = 0;
         loop {
             let pending = self.state.pending(SETTLE_MAX).await?;
@@ -483,15 +480,15 @@ impl Stores {
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        // First those on their way: what moves meanwhile is met twice rather than never.
+        // Read pending records first, so that a concurrent move causes a duplicate, not a gap.
         let pending = self.state.pending(usize::MAX).await?;
         let entry = |p: PendingRecord| match p.record.placed(p.id) {
             HistoryRecord::Audit(entry) if entry.project == project => Some(entry),
             _ => None,
         };
-        let young = pending.into_iter().filter_map(entry);
-        let mut all: Vec<_> = young.collect();
-        // One more: of an entry without a commit the key is a little smaller than its place says.
+        let unsettled = pending.into_iter().filter_map(entry);
+        let mut all: Vec<_> = unsettled.collect();
+        // Fetch one extra: the key of an entry without a commit sorts slightly before its position.
         all.extend(self.history.audit_in(project, before, limit + 1).await?);
         all.retain(|e| (e.at, e.place) < before);
         all.sort_by_key(|e| std::cmp::Reverse((e.at, e.place)));
@@ -500,8 +497,8 @@ impl Stores {
         Ok(all)
     }
 
-    /// Events behind a cursor, oldest first: those of the history, and those that are on their way
-    /// there. None is missing between two of them.
+    /// The events after a cursor, oldest first and without gaps, including those that have not yet
+    /// moved to the history.
     ///
     /// # Errors
     /// A store failed.
@@ -510,15 +507,15 @@ impl Stores {
         after: PendingId,
         limit: usize,
     ) -> Result<Vec<EventRecord>, StoreError> {
-        // First those on their way: what moves meanwhile is met twice rather than never.
+        // Read pending records first, so that a concurrent move causes a duplicate, not a gap.
         let pending = self.state.pending(usize::MAX).await?;
         let mut all = self.history.events(after, limit).await?;
         let event = |p: PendingRecord| match p.record.placed(p.id) {
             HistoryRecord::Event(event) => Some(event),
             _ => None,
         };
-        let young = pending.into_iter().filter_map(event);
-        all.extend(young.filter(|event| event.cursor > after));
+        let unsettled = pending.into_iter().filter_map(event);
+        all.extend(unsettled.filter(|event| event.cursor > after));
         all.sort_by_key(|event| event.cursor);
         all.dedup_by_key(|event| event.cursor);
         all.truncate(limit);

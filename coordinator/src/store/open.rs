@@ -1,9 +1,8 @@
-//! Opening both stores of a data folder, and noticing when one of them is damaged.
+//! Opens both stores of a data directory and detects corruption.
 //!
-//! Engines may lose the end of a damaged file without a word. So each store knows how far the
-//! other was: a state that is behind what the history witnessed, or a history behind what the
-//! state has applied, has lost what was acknowledged, and that stops the start. The same happens
-//! to a directory that was copied while in use. `recover` accepts the loss.
+//! A storage engine may silently drop the end of a corrupt file, so each store records the other's
+//! position. A store that is behind the recorded position has lost acknowledged writes, and startup
+//! fails. The same happens to a directory that was copied while in use. `recover` accepts the loss.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -29,33 +28,32 @@ const INCOMPLETE: &str = "incomplete: ";
 /// The directory in which [`recover`] keeps the original files of what it changes.
 const ORIGINALS: &str = "before-recovery";
 
-/// Why the stores of a folder cannot be opened. The message names the folder and the remedy.
+/// Why the stores cannot be opened. The message includes the path and the fix.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The folder will not do.
+    /// The data directory is unusable.
     #[error(transparent)]
     Folder(#[from] DataDirError),
-    /// The disk will not take it, or not let us.
+    /// The disk is full or read-only, or permission was denied.
     #[error("the {store} store in {} cannot be opened: {cause}; free up space or repair the disk, or \
          make this user the owner of the files", .folder.display())]
     Disk {
         /// `state` or `history`.
         store: &'static str,
-        /// Where it lives.
+        /// The store's directory.
         folder: PathBuf,
-        /// What the system says.
+        /// The operating system's error message.
         cause: String,
     },
-    /// A store is damaged.
+    /// A store is corrupt or incomplete.
     #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .cause, .data, .backup.as_deref()))]
     Damaged {
         /// `state` or `history`.
         store: &'static str,
-        /// Where it lives.
+        /// The store's directory.
         folder: PathBuf,
-        /// The data folder.
+        /// The data directory.
         data: PathBuf,
-        /// What is wrong.
         cause: String,
         /// The newest backup that was found.
         backup: Option<PathBuf>,
@@ -104,37 +102,35 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
     )
 }
 
-/// The stores of a folder and what the state holds.
+/// The open stores and the loaded state.
 pub struct Opened {
-    /// Both stores.
     pub stores: Stores,
-    /// What the state holds.
     pub state: State,
 }
 
-/// Opens both stores of a data folder, or makes them; `fresh` is the epoch of new ones. A state
-/// that is damaged is left as it was found, but the history may have been recovered by then.
+/// Opens both stores of a data directory, or creates them with the epoch `fresh`. A corrupt state
+/// store is left unchanged, but the history store may already have run its crash recovery.
 ///
 /// # Errors
-/// A store is damaged, was written by another version, or the disk is full.
+/// A store is corrupt or was written by another version, or the disk is full.
 pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<Opened, OpenError> {
-    let at = data.state();
-    let of_state = |cause: Cause| refused(data, "state", &at, &cause);
-    let copy = at.with_extension("opening");
-    finish_replacing(&at).map_err(of_state)?;
-    if !at.exists() && copy.exists() {
-        fs::rename(&copy, &at).map_err(|e| of_state(e.into()))?;
+    let path = data.state();
+    let of_state = |cause: Cause| refused(data, "state", &path, &cause);
+    let copy = path.with_extension("opening");
+    finish_replacing(&path).map_err(of_state)?;
+    if !path.exists() && copy.exists() {
+        fs::rename(&copy, &path).map_err(|e| of_state(e.into()))?;
     }
-    if !at.exists() {
+    if !path.exists() {
         if data.history().exists() {
-            let gone = "it is missing, but the history store exists";
-            return Err(of_state(Cause::new(gone)));
+            let reason = "it is missing, but the history store exists";
+            return Err(of_state(Cause::new(reason)));
         }
-        let create = |folder: &Path| sled_state::create(folder, fresh);
-        make(&at, create).map_err(of_state)?;
+        let create = |dir: &Path| sled_state::create(dir, fresh);
+        make(&path, create).map_err(of_state)?;
     }
-    // Opening mends what looks torn, which must not happen to what turns out to be damaged.
-    copy_files(&at, &copy)
+    // Opening repairs apparent torn writes. Keep a copy to restore if the store proves corrupt.
+    copy_files(&path, &copy)
         .inspect_err(|_| drop(fs::remove_dir_all(&copy)))
         .map_err(of_state)?;
     // Replaying the history's journal takes as long as reading a large state.
@@ -147,7 +143,7 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
         Err(error) => Err(error),
     };
     match &opened {
-        Err(OpenError::Damaged { store: "state", .. }) => put_back(&copy, &at),
+        Err(OpenError::Damaged { store: "state", .. }) => put_back(&copy, &path),
         _ => fs::remove_dir_all(&copy).map_err(Cause::from),
     }
     .map_err(of_state)?;
@@ -170,15 +166,15 @@ pub async fn open_allowing_missing_history(
         Err(OpenError::HistoryMissing { .. }) => {}
         opened => return opened,
     }
-    let at = data.state();
-    let failed = |error: StoreError| refused(data, "state", &at, &Cause::new(error));
+    let path = data.state();
+    let failed = |error: StoreError| refused(data, "state", &path, &Cause::new(error));
     let (store, state, _) = open_state(data, Arc::clone(&seal)).await?;
     let entries = store.export().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
     let writes = restored(entries, fresh, None, &state).into_iter();
     let records = writes.filter_map(|(key, value)| Some((key, value?)));
-    replace(&at, records.collect()).map_err(|cause| refused(data, "state", &at, &cause))?;
+    replace(&path, records.collect()).map_err(|cause| refused(data, "state", &path, &cause))?;
     tracing::warn!(
         directory = %data.history().display(),
         "the history store is missing; starting with an empty history"
@@ -218,18 +214,18 @@ pub(crate) async fn recover(
     history.close().await.and(skipped).map_err(history_failed)
 }
 
-fn repair_history(at: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
+fn repair_history(path: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
     let mut repaired = Vec::new();
-    let found = keyspace_repair::find(at)?;
+    let found = keyspace_repair::find(path)?;
     for directory in found.iter().map(keyspace_repair::Broken::at_risk) {
-        let name = directory.strip_prefix(at).map_err(Cause::new)?;
+        let name = directory.strip_prefix(path).map_err(Cause::new)?;
         copy_files(directory, &originals.join(name))?;
     }
     sync_files(originals)?;
     for broken in found {
         repaired.push((broken.repair()?, broken.directory));
     }
-    let tables = FjallTables::open(at)?;
+    let tables = FjallTables::open(path)?;
     for (emptied, directory) in repaired {
         let table = tables.name_at(&directory);
         tracing::warn!(
@@ -238,24 +234,24 @@ fn repair_history(at: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
             "history table repaired; it may lack entries"
         );
     }
-    DiskHistory::on(Arc::new(tables), None, Failure::of("history", at))
+    DiskHistory::on(Arc::new(tables), None, Failure::of("history", path))
 }
 
-/// Opens the state; one with values that are larger than they may be now is written anew first. All
-/// of it is in memory at a start, and is small.
+/// Opens the state store, first rewriting it if any value exceeds the current size limit. The state
+/// is small, and is loaded in full at startup anyway.
 async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
     let (store, state, has_large_values) = open_state(data, Arc::clone(&seal)).await?;
     if !has_large_values {
         return Ok((store, state));
     }
-    let at = data.state();
-    let failed = |error: StoreError| refused(data, "state", &at, &Cause::new(error));
+    let path = data.state();
+    let failed = |error: StoreError| refused(data, "state", &path, &Cause::new(error));
     let records = store.records().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
-    match replace(&at, records) {
+    match replace(&path, records) {
         Ok(()) => tracing::info!("state store rewritten with smaller records"),
-        // It is as good as before, and splits what is written from now on.
+        // The store is unchanged, and splits new values regardless.
         Err(error) => tracing::warn!(%error, "cannot rewrite the state store with smaller records"),
     }
     let (store, state, _) = open_state(data, seal).await?;
@@ -266,12 +262,12 @@ async fn open_state(
     data: &DataDir,
     seal: Arc<dyn Seal>,
 ) -> Result<(DiskState, State, bool), OpenError> {
-    let at = data.state();
-    let damaged = |cause: Cause| refused(data, "state", &at, &cause);
-    let (store, has_large_values) = caught(|| sled_state::open(&at, seal)).map_err(damaged)?;
+    let path = data.state();
+    let damaged = |cause: Cause| refused(data, "state", &path, &cause);
+    let (store, has_large_values) = caught(|| sled_state::open(&path, seal)).map_err(damaged)?;
     let loaded = store.load().await;
     if loaded.is_err() {
-        // Whatever it says now, the first error is the one to tell.
+        // Report the load error, even if closing fails too.
         let _ = store.close().await;
     }
     match loaded {
@@ -281,14 +277,14 @@ async fn open_state(
     }
 }
 
-fn open_existing_tables(folder: &Path) -> Result<Option<FjallTables>, Cause> {
-    let open = || caught(|| FjallTables::open(folder));
-    folder
+fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
+    let open = || caught(|| FjallTables::open(dir));
+    dir
         .try_exists()?
         .then(open)
         .transpose()
         .map_err(|cause| {
-            let broken = keyspace_repair::find(folder).unwrap_or_default();
+            let broken = keyspace_repair::find(dir).unwrap_or_default();
             let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
             match cause.is_of_disk || problems.is_empty() {
                 true => cause,
@@ -309,19 +305,19 @@ async fn open_history(
     state_store: DiskState,
     state: State,
 ) -> Result<Opened, OpenError> {
-    let at = data.history();
-    let of_history = |cause: Cause| refused(data, "history", &at, &cause);
+    let path = data.history();
+    let history_error = |cause: Cause| refused(data, "history", &path, &cause);
     let pinged = last_applied_ping(&state);
-    let tables = match existing.map_err(of_history)? {
+    let tables = match existing.map_err(history_error)? {
         Some(tables) => tables,
         // A new or restored state refers to no history yet.
         None if state.applied.0 == 0 && pinged == 0 => {
-            make(&at, DiskHistory::create).map_err(of_history)?;
-            caught(|| FjallTables::open(&at)).map_err(of_history)?
+            make(&path, DiskHistory::create).map_err(history_error)?;
+            caught(|| FjallTables::open(&path)).map_err(history_error)?
         }
         None => {
             let _ = state_store.close().await;
-            return Err(OpenError::HistoryMissing { folder: at });
+            return Err(OpenError::HistoryMissing { folder: path });
         }
     };
     let committed = state_store.committed();
@@ -330,10 +326,10 @@ async fn open_history(
         written: committed.load(Ordering::Acquire),
         committed,
     };
-    let failure = Failure::of("history", &at);
+    let failure = Failure::of("history", &path);
     let history = caught(|| DiskHistory::on(Arc::new(tables), Some(witness), failure));
-    let history = history.map_err(of_history)?;
-    let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
+    let history = history.map_err(history_error)?;
+    let witnessed = history.witnessed(state.epoch).map_err(history_error)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));
     let history = &stores.history;
     let positions = [
@@ -360,107 +356,107 @@ async fn open_history(
     }
 }
 
-fn refused(data: &DataDir, store: &'static str, folder: &Path, cause: &Cause) -> OpenError {
-    let (folder, text) = (folder.to_owned(), cause.to_string());
+fn refused(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
+    let (dir, text) = (dir.to_owned(), cause.to_string());
     if cause.is_of_disk {
         return OpenError::Disk {
             store,
-            folder,
+            folder: dir,
             cause: text,
         };
     }
     OpenError::Damaged {
         store,
-        folder,
+        folder: dir,
         data: data.path().to_owned(),
         cause: text,
         backup: data.newest_backup(),
     }
 }
 
-/// Makes a store; it appears under its name only once it is whole.
+/// Creates a store in a temporary directory, and renames it when it is complete.
 pub(super) fn make(
-    folder: &Path,
+    dir: &Path,
     create: impl FnOnce(&Path) -> Result<(), Cause>,
 ) -> Result<(), Cause> {
-    let unfinished = folder.with_extension("new");
+    let unfinished = dir.with_extension("new");
     if unfinished.exists() {
         fs::remove_dir_all(&unfinished)?;
     }
     caught(|| create(&unfinished))?;
-    // Engines sync their logs, not all that they make beside them.
+    // Storage engines sync their logs, but not all their other files.
     sync_files(&unfinished)?;
-    fs::rename(&unfinished, folder)?;
-    let parent = folder.parent().unwrap_or(folder);
+    fs::rename(&unfinished, dir)?;
+    let parent = dir.parent().unwrap_or(dir);
     File::open(parent)?.sync_all()?;
     Ok(())
 }
 
-/// Syncs a folder, its files, and those of the folders in it.
-fn sync_files(folder: &Path) -> Result<(), Cause> {
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder)? {
+/// Syncs a directory recursively.
+fn sync_files(dir: &Path) -> Result<(), Cause> {
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(&dir)? {
             let entry = entry?;
             match entry.file_type()?.is_dir() {
-                true => folders.push(entry.path()),
+                true => dirs.push(entry.path()),
                 false => File::open(entry.path())?.sync_all()?,
             }
         }
-        File::open(&folder)?.sync_all()?;
+        File::open(&dir)?.sync_all()?;
     }
     Ok(())
 }
 
-/// The folders of a replacement: the new store, whole, and the former one on its way out.
-fn replacement(at: &Path) -> [PathBuf; 2] {
-    ["whole", "former"].map(|name| at.with_extension(name))
+/// The temporary paths of a replacement: the complete new store and the old store.
+fn replacement(path: &Path) -> [PathBuf; 2] {
+    ["whole", "former"].map(|name| path.with_extension(name))
 }
 
-/// Puts a new store of these records in the place of a closed one. Wherever this ends,
-/// [`finish_replacing`] finds one of the two whole.
-fn replace(at: &Path, records: Vec<Entry>) -> Result<(), Cause> {
-    let [whole, former] = replacement(at);
+/// Replaces a closed store with one that contains `records`. After a crash at any point,
+/// [`finish_replacing`] finds one of the two intact.
+fn replace(path: &Path, records: Vec<Entry>) -> Result<(), Cause> {
+    let [new_store, old_store] = replacement(path);
     let writes = records.into_iter().map(|(key, value)| (key, Some(value)));
     let writes = writes.collect();
-    make(&whole, |folder| sled_state::create_of(folder, writes))?;
-    fs::rename(at, &former)?;
-    finish_replacing(at).inspect_err(|_| {
-        if !at.exists() {
-            // Where this fails too, the next start finds the new one.
-            let _ = fs::rename(&former, at);
+    make(&new_store, |dir| sled_state::create_of(dir, writes))?;
+    fs::rename(path, &old_store)?;
+    finish_replacing(path).inspect_err(|_| {
+        if !path.exists() {
+            // If this also fails, the next start uses the new store.
+            let _ = fs::rename(&old_store, path);
         }
     })
 }
 
-/// Ends a replacement that was begun: the new store counts once the former one has left its place.
-fn finish_replacing(at: &Path) -> Result<(), Cause> {
-    let [whole, former] = replacement(at);
-    if !at.exists() && whole.exists() {
-        fs::rename(&whole, at)?;
-        File::open(at.parent().unwrap_or(at))?.sync_all()?;
+/// Completes a replacement. The new store takes effect once the old one has been moved away.
+fn finish_replacing(path: &Path) -> Result<(), Cause> {
+    let [new_store, old_store] = replacement(path);
+    if !path.exists() && new_store.exists() {
+        fs::rename(&new_store, path)?;
+        File::open(path.parent().unwrap_or(path))?.sync_all()?;
     }
-    for left in [whole, former] {
-        if at.exists() && left.exists() {
-            fs::remove_dir_all(left)?;
+    for leftover in [new_store, old_store] {
+        if path.exists() && leftover.exists() {
+            fs::remove_dir_all(leftover)?;
         }
     }
     Ok(())
 }
 
-/// Copies a folder's files, and those of the folders in it.
+/// Copies a directory recursively, replacing `to`.
 fn copy_files(from: &Path, to: &Path) -> Result<(), Cause> {
     if to.exists() {
         fs::remove_dir_all(to)?;
     }
-    let mut folders = vec![(from.to_owned(), to.to_owned())];
-    while let Some((from, to)) = folders.pop() {
+    let mut dirs = vec![(from.to_owned(), to.to_owned())];
+    while let Some((from, to)) = dirs.pop() {
         fs::create_dir_all(&to)?;
         for entry in fs::read_dir(from)? {
             let entry = entry?;
             let target = to.join(entry.file_name());
             if entry.file_type()?.is_dir() {
-                folders.push((entry.path(), target));
+                dirs.push((entry.path(), target));
             } else {
                 fs::copy(entry.path(), target)?;
             }
@@ -469,9 +465,9 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), Cause> {
     Ok(())
 }
 
-/// Puts a copy back in the place of what was opened.
-fn put_back(copy: &Path, at: &Path) -> Result<(), Cause> {
+/// Replaces the store with the copy made before opening it.
+fn put_back(copy: &Path, path: &Path) -> Result<(), Cause> {
     sync_files(copy)?;
-    fs::remove_dir_all(at)?;
-    Ok(fs::rename(copy, at)?)
+    fs::remove_dir_all(path)?;
+    Ok(fs::rename(copy, path)?)
 }

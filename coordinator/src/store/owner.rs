@@ -1,8 +1,8 @@
-//! Who owns an engine on disk: one thread that alone writes, in groups.
+//! The single writer thread of a storage engine, with group commit.
 //!
-//! Requests that arrive while the disk is busy wait in a bounded queue and become the next
-//! group: one write and one `fsync` for all of them. An engine that panics is treated like one
-//! that failed. The thread ends when the store is closed or the last handle is gone.
+//! Requests that arrive while the disk is busy wait in a bounded queue and form the next group,
+//! which shares one write and one `fsync`. A panic in the engine fails the store. The thread exits
+//! when the store is closed or its last handle is dropped.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -17,40 +17,39 @@ use tokio::sync::{mpsc, oneshot};
 use super::error::Cause;
 use super::{Health, StoreError};
 
-/// Most requests that wait for the owner; more wait in their callers.
+/// The queue capacity. Callers wait when the queue is full.
 const QUEUE_MAX: usize = 1024;
-/// Most requests of one group.
+/// The maximum number of requests in a group.
 const GROUP_MAX: usize = 512;
 
-/// An engine as its owner thread sees it.
+/// A storage engine driven by an owner thread.
 pub(super) trait Engine: Send + 'static {
-    /// What is asked of it.
     type Request: Send + 'static;
 
-    /// Answers a group of requests. An error fails the store.
+    /// Handles a group of requests. An error fails the store.
     fn serve(&mut self, group: &mut [Self::Request]) -> Result<(), Cause>;
 
-    /// Tells a request that was not answered yet that the store has failed.
+    /// Fails a request with `error`, unless it already has a reply.
     fn refuse(request: &mut Self::Request, error: StoreError);
 
-    /// Writes out everything; the engine is dropped after it.
+    /// Flushes the engine before it is dropped.
     fn close(&mut self) -> Result<(), Cause>;
 }
 
-/// Where the answer to a request goes, once.
+/// The one-shot reply channel of a request.
 pub(super) struct Reply<T>(Option<oneshot::Sender<Result<T, StoreError>>>);
 
 impl<T> Reply<T> {
-    /// Of a request whose answer nobody waits for.
+    /// A reply without a receiver.
     #[cfg(test)]
     pub(super) fn unheard() -> Self {
         Self(None)
     }
 
-    /// Answers, unless that was done before. Nobody may be waiting any more.
-    pub(super) fn answer(&mut self, answer: Result<T, StoreError>) {
-        if let Some(waiting) = self.0.take() {
-            let _ = waiting.send(answer);
+    /// Sends the reply unless one was already sent. A dropped receiver is ignored.
+    pub(super) fn answer(&mut self, response: Result<T, StoreError>) {
+        if let Some(sender) = self.0.take() {
+            let _ = sender.send(response);
         }
     }
 }
@@ -67,11 +66,11 @@ pub(super) struct Owner<E: Engine> {
     failure: Failure,
 }
 
-/// How a store fails: where it is, and the first error.
+/// Records a store's first failure, with the store's name and location.
 #[derive(Clone)]
 pub(super) struct Failure {
     store: &'static str,
-    /// `None`: in PostgreSQL.
+    /// `None` for PostgreSQL.
     folder: Option<String>,
     health: Arc<Health>,
 }
@@ -97,10 +96,10 @@ impl Failure {
         &self.health
     }
 
-    /// Notes a failure; answers with the first one.
+    /// Records a failure, and returns the first one recorded.
     pub(super) fn note(&self, cause: impl fmt::Display) -> StoreError {
         let Some(folder) = &self.folder else {
-            // The end of the term is logged, with this as its reason.
+            // This is logged later, as the reason for the end of the leadership term.
             return self.health.fail(StoreError::Database(cause.to_string()));
         };
         let error = StoreError::Failed {
@@ -125,10 +124,10 @@ impl<E: Engine> Owner<E> {
     /// Starts the thread.
     pub(super) fn start(name: &str, engine: E, failure: Failure) -> std::io::Result<Self> {
         let (queue, requests) = mpsc::channel(QUEUE_MAX);
-        let own = failure.clone();
+        let thread_failure = failure.clone();
         let thread = std::thread::Builder::new()
             .name(name.to_owned())
-            .spawn(move || run(engine, requests, &own))?;
+            .spawn(move || run(engine, requests, &thread_failure))?;
         Ok(Self {
             queue,
             thread: Mutex::new(Some(thread)),
@@ -136,37 +135,37 @@ impl<E: Engine> Owner<E> {
         })
     }
 
-    /// Asks the engine for something and waits for the answer.
+    /// Sends a request to the engine and waits for the reply.
     pub(super) async fn ask<T>(
         &self,
         request: impl FnOnce(Reply<T>) -> E::Request,
     ) -> Result<T, StoreError> {
         self.failure.health.check()?;
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let request = Message::Request(request(Reply(Some(reply))));
         let sent = self.queue.send(request).await;
         sent.map_err(|_| self.failure.closed())?;
-        answer.await.unwrap_or_else(|_| Err(self.failure.closed()))
+        response.await.unwrap_or_else(|_| Err(self.failure.closed()))
     }
 
     pub(super) fn failure(&self) -> &Failure {
         &self.failure
     }
 
-    /// Serves what was asked before, closes the engine and ends the thread.
+    /// Handles the queued requests, closes the engine and joins the thread.
     pub(super) async fn close(&self) -> Result<(), StoreError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         if self.queue.send(Message::Close(reply)).await.is_err() {
             return Ok(());
         }
-        let closed = answer.await.unwrap_or_else(|_| Err(self.failure.closed()));
+        let closed = response.await.unwrap_or_else(|_| Err(self.failure.closed()));
         let thread = self
             .thread
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
         if let Some(thread) = thread {
-            // The thread has answered and only drops the engine now.
+            // The thread has replied and is about to exit.
             let _ = tokio::task::spawn_blocking(move || thread.join()).await;
         }
         closed
@@ -201,7 +200,7 @@ fn run<E: Engine>(engine: E, mut requests: mpsc::Receiver<Message<E::Request>>, 
     let _ = close(engine, failure);
 }
 
-/// Serves a group. An engine that fails is dropped: nothing it holds can be trusted any more.
+/// Handles a group. A failed engine is dropped, because its state can no longer be trusted.
 fn serve<E: Engine>(engine: &mut Option<E>, group: &mut Vec<E::Request>, failure: &Failure) {
     if let Some(alive) = engine.as_mut().filter(|_| !group.is_empty()) {
         let served = caught(|| alive.serve(group));
@@ -231,11 +230,11 @@ fn close<E: Engine>(engine: Option<E>, failure: &Failure) -> Result<(), StoreErr
 }
 
 thread_local! {
-    /// Whether a panic on this thread is an engine's, caught and reported as an error.
+    /// Whether this thread is inside `catch_panic`, which silences the panic hook.
     static IS_CAUGHT: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs a piece of an engine; a panic in it is an error like any other.
+/// Runs storage engine code and converts a panic into an error.
 pub(super) fn caught<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cause> {
     static QUIET: Once = Once::new();
     QUIET.call_once(|| {
@@ -247,9 +246,9 @@ pub(super) fn caught<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cau
         }));
     });
     let before = IS_CAUGHT.replace(true);
-    let ran = catch_unwind(AssertUnwindSafe(run));
+    let result = catch_unwind(AssertUnwindSafe(run));
     IS_CAUGHT.set(before);
-    ran.unwrap_or_else(|panic| Err(panicked(&*panic)))
+    result.unwrap_or_else(|panic| Err(panicked(&*panic)))
 }
 
 fn panicked(panic: &(dyn Any + Send)) -> Cause {

@@ -1,20 +1,21 @@
-//! The state in sled 0.34: the only file that names it.
+//! The state store's backend on sled 0.34. No other file uses sled.
 //!
-//! # Rules of its use, each with its reason
-//! - One thread owns the database, everything is in one tree, a group of commits is one batch:
-//!   sled's batches are atomic within a tree only.
-//! - Its `flush` is `sync_file_range` on Linux, which is no `fsync`: the log file is synced by a
-//!   handle of our own before anything is acknowledged.
-//! - No stored value exceeds [`VALUE_MAX`]; a larger record is written in parts, in the same batch.
-//!   sled writes a leaf of up to 20 entries as one message, and one over 128 KiB goes to a file of its
-//!   own in `blobs/`, which nobody syncs. [`open`] finds stores from before
-//!   this limit.
-//! - `open` may panic on a damaged file; so may anything after it. Both are errors here.
-//! - Its flush timer is disabled. Commits sync the log and reclaim space, whereas the timer calls
+//! # Usage rules
+//! - One thread owns the database, all data is in one tree, and a group of commits is one batch,
+//!   because sled's batches are atomic only within a tree.
+//! - On Linux, sled's `flush` is `sync_file_range`, not `fsync`. The log file is therefore synced
+//!   through a separate handle before anything is acknowledged.
+//! - No stored value exceeds [`VALUE_MAX`]. A larger record is split into parts in the same batch.
+//!   sled writes a leaf of up to 20 entries as one message, and puts a message over 128 KiB in a
+//!   separate file in `blobs/`, which is never synced. [`open`] detects stores that predate this
+//!   limit.
+//! - `open` and any later call may panic on a corrupt file. Panics are converted to errors.
+//! - The flush timer is disabled. Commits sync the log and reclaim space, whereas the timer calls
 //!   `fsync` when idle and rewrites a fragmented file endlessly.
-//! - The cache is bounded explicitly, for its default is 1 GiB.
+//! - The cache size is set explicitly, because the default is 1 GiB.
 //!
-//! No transactions, merge operators, `len` or compression: they deadlock, are slow, or clash.
+//! Transactions, merge operators, `len` and compression are not used: they deadlock, are slow, or
+//! cause conflicts.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -37,54 +38,54 @@ use super::{CommitNo, Entry};
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// Largest stored value: twenty of them, with their keys, stay below 128 KiB.
 const VALUE_MAX: usize = 6 * 1024;
-/// What the first part of a record begins with: how many others there are.
+/// The size of the prefix in a record's first part that counts the additional parts.
 const COUNT_LEN: usize = 2;
-/// Bytes of a record in each of its parts.
+/// The maximum payload of a part, in bytes.
 const PART_MAX: usize = VALUE_MAX - COUNT_LEN;
-/// What keys of further parts begin with; no shard has this number.
+/// The key prefix of additional parts. No shard has this number.
 const PARTS: u8 = 0xff;
 
-/// The database in the hands of its owner thread.
+/// The database, used only by its owner thread.
 struct Sled {
     db: sled::Db,
-    /// The file that all is logged to, to sync it.
+    /// A second handle to sled's log file, for `fsync`.
     log: File,
     syncs: Arc<AtomicU64>,
-    /// How many further parts the records have that do not fit one value.
+    /// The number of additional parts of each split record, by key.
     parts: HashMap<Vec<u8>, u16>,
-    /// Whether a value exceeded [`VALUE_MAX`] when it was opened, or a file was in `blobs/`.
+    /// Whether opening found a value larger than [`VALUE_MAX`] or a file in `blobs/`.
     has_large: bool,
     /// The first parts of all records, from the scan in [`Self::open`]. They avoid a second scan at
     /// startup. The first use or write discards them.
     scanned: Cell<Option<Vec<(sled::IVec, sled::IVec)>>>,
 }
 
-/// Makes an empty store.
-pub(super) fn create(folder: &Path, epoch: Epoch) -> Result<(), Cause> {
-    create_of(folder, vec![first_write(epoch)])
+/// Creates an empty store.
+pub(super) fn create(dir: &Path, epoch: Epoch) -> Result<(), Cause> {
+    create_of(dir, vec![first_write(epoch)])
 }
 
-/// Makes a store of what another one held.
-pub(super) fn create_of(folder: &Path, writes: Vec<Write>) -> Result<(), Cause> {
-    let mut sled = Sled::open(folder)?;
+/// Creates a store with the given contents.
+pub(super) fn create_of(dir: &Path, writes: Vec<Write>) -> Result<(), Cause> {
+    let mut sled = Sled::open(dir)?;
     sled.write(writes)?;
     sled.close()
 }
 
-/// Opens a store that was made before. Also says whether an earlier version wrote values that sled may
-/// put into files that nobody syncs; [`create_of`] its records has none.
-pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool), Cause> {
-    if !folder.join(LOG).exists() {
+/// Opens an existing store. Also returns whether an earlier version wrote values large enough for
+/// sled to put in unsynced files. Rewriting the store with [`create_with`] splits them.
+pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool), Cause> {
+    if !dir.join(LOG).exists() {
         return Err(Cause::new(format!("its `{LOG}` file is missing")));
     }
     // An interrupted start leaves an unfinished snapshot, which sled would read as the newest one.
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.extension().is_some_and(|it| it == "generating") {
             fs::remove_file(path)?;
         }
     }
-    let sled = caught(|| Sled::open(folder))?;
+    let sled = caught(|| Sled::open(dir))?;
     let (epoch_key, _) = first_write(Epoch::from_bytes([0; 16]));
     if sled.get(&epoch_key)?.is_none() {
         return Err(Cause::new("its records are missing"));
@@ -92,13 +93,13 @@ pub(super) fn open(folder: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, boo
     let commit = sled.get(&commit_key())?.map(|value| read_number(&value));
     let commit = CommitNo(commit.transpose().map_err(Cause::new)?.unwrap_or(0));
     let has_large_values = sled.has_large;
-    let state = DiskState::on(Box::new(sled), commit, seal, Failure::of("state", folder))?;
+    let state = DiskState::on(Box::new(sled), commit, seal, Failure::of("state", dir))?;
     Ok((state, has_large_values))
 }
 
 /// All records of a closed store.
-pub(super) fn entries(folder: &Path) -> Result<Vec<Entry>, Cause> {
-    Sled::open(folder)?.entries()
+pub(super) fn entries(dir: &Path) -> Result<Vec<Entry>, Cause> {
+    Sled::open(dir)?.entries()
 }
 
 impl Tree for Sled {
@@ -140,15 +141,15 @@ impl Tree for Sled {
 
 /// The name that sled gives its log file.
 const LOG: &str = "db";
-/// The folder in which it puts what is too large for the log.
+/// The directory in which sled stores messages too large for the log.
 const BLOBS: &str = "blobs";
-/// How often an open is tried while sled's own threads let a former handle go, and how long
-/// between. Other processes are kept out by the data folder's lock, so it is one of ours.
+/// The number of attempts to get sled's lock. The data directory's lock excludes other processes,
+/// so only a previous handle in this process can hold it.
 const OPEN_TRIES: u32 = 100;
 const OPEN_PAUSE: Duration = Duration::from_millis(50);
 
-/// Opens, and waits for a former handle of this process that is still being closed: sled lets go
-/// of its lock on a thread of its own, some time after the last handle is dropped.
+/// Opens the database, retrying while it is locked. sled releases its lock on a background thread,
+/// some time after the last handle is dropped.
 fn open_unlocked(config: &sled::Config) -> sled::Result<sled::Db> {
     for _ in 1..OPEN_TRIES {
         match config.open() {
@@ -162,14 +163,14 @@ fn open_unlocked(config: &sled::Config) -> sled::Result<sled::Db> {
 }
 
 impl Sled {
-    fn open(folder: &Path) -> Result<Self, Cause> {
+    fn open(dir: &Path) -> Result<Self, Cause> {
         let config = sled::Config::new()
-            .path(folder)
+            .path(dir)
             .cache_capacity(CACHE_BYTES)
             .flush_every_ms(None)
             .print_profile_on_drop(false);
         let db = open_unlocked(&config).map_err(cause)?;
-        let log = File::open(folder.join(LOG))?;
+        let log = File::open(dir.join(LOG))?;
         let mut sled = Self {
             db,
             log,
@@ -178,7 +179,7 @@ impl Sled {
             has_large: false,
             scanned: Cell::default(),
         };
-        sled.has_large = fs::read_dir(folder.join(BLOBS))?.next().is_some();
+        sled.has_large = fs::read_dir(dir.join(BLOBS))?.next().is_some();
         let mut heads = Vec::new();
         for entry in sled.db.iter() {
             let (key, value) = entry.map_err(cause)?;
@@ -206,32 +207,32 @@ impl Sled {
         self.sync()
     }
 
-    /// Puts a record into the batch, in parts where it does not fit one value: the first begins
-    /// with the number of the others.
+    /// Adds a record to the batch, split into parts if necessary. The first part starts with the
+    /// number of additional parts.
     fn put(&mut self, batch: &mut sled::Batch, key: Vec<u8>, value: Option<&[u8]>) {
-        let had = self.parts.remove(&key).unwrap_or(0);
+        let old_parts = self.parts.remove(&key).unwrap_or(0);
         let Some(value) = value else {
-            (0..had).for_each(|n| batch.remove(part_key(&key, n)));
+            (0..old_parts).for_each(|n| batch.remove(part_key(&key, n)));
             batch.remove(key);
             return;
         };
         let mut chunks = value.chunks(PART_MAX);
         let first = chunks.next().unwrap_or_default();
-        let mut has = 0_u16;
+        let mut new_parts = 0_u16;
         for part in chunks {
-            batch.insert(part_key(&key, has), part);
-            has += 1;
+            batch.insert(part_key(&key, new_parts), part);
+            new_parts += 1;
         }
-        (has..had).for_each(|n| batch.remove(part_key(&key, n)));
-        let mut head = has.to_be_bytes().to_vec();
+        (new_parts..old_parts).for_each(|n| batch.remove(part_key(&key, n)));
+        let mut head = new_parts.to_be_bytes().to_vec();
         head.extend(first);
-        if has > 0 {
-            self.parts.insert(key.clone(), has);
+        if new_parts > 0 {
+            self.parts.insert(key.clone(), new_parts);
         }
         batch.insert(key, head);
     }
 
-    /// Makes all that was written last.
+    /// Makes all writes durable.
     fn sync(&self) -> Result<(), Cause> {
         self.db.flush().map_err(cause)?;
         self.log.sync_data()?;
@@ -244,14 +245,14 @@ impl Sled {
         head.map(|head| self.join(key, &head)).transpose()
     }
 
-    /// A record from its first part.
+    /// Reassembles a record from its parts, given the first.
     fn join(&self, key: &[u8], head: &[u8]) -> Result<Vec<u8>, Cause> {
-        let cut = || Cause::new("part of a record is missing");
-        let (count, first) = head.split_first_chunk::<COUNT_LEN>().ok_or_else(cut)?;
+        let missing_part = || Cause::new("part of a record is missing");
+        let (count, first) = head.split_first_chunk::<COUNT_LEN>().ok_or_else(missing_part)?;
         let mut value = first.to_vec();
         for n in 0..u16::from_be_bytes(*count) {
             let part = self.db.get(part_key(key, n)).map_err(cause)?;
-            value.extend_from_slice(&part.ok_or_else(cut)?);
+            value.extend_from_slice(&part.ok_or_else(missing_part)?);
         }
         Ok(value)
     }
@@ -281,10 +282,10 @@ fn cause(error: sled::Error) -> Cause {
     }
 }
 
-/// Makes a store of records as versions left it that split them at 16 KiB.
+/// Creates a store as written by the versions that split records at 16 KiB.
 #[cfg(test)]
-pub(super) fn create_in_large_parts(folder: &Path, records: &[Entry]) {
-    let mut sled = Sled::open(folder).unwrap();
+pub(super) fn create_in_large_parts(dir: &Path, records: &[Entry]) {
+    let mut sled = Sled::open(dir).unwrap();
     let mut batch = sled::Batch::default();
     for (key, value) in records {
         let mut parts = value.chunks(16 * 1024);
@@ -310,10 +311,10 @@ mod tests {
 
     #[test]
     fn a_group_of_commits_costs_one_sync() {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path().join("state");
-        create(&folder, Epoch::from_bytes([1; 16])).unwrap();
-        let sled = Sled::open(&folder).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path().join("state");
+        create(&dir, Epoch::from_bytes([1; 16])).unwrap();
+        let sled = Sled::open(&dir).unwrap();
         let syncs = sled.syncs();
         let mut sled = Writer::new(Box::new(sled), CommitNo(0));
         for expected in 1..=3 {
@@ -332,25 +333,25 @@ mod tests {
 
     #[test]
     fn a_write_before_the_first_load_is_loaded() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut sled = Sled::open(&folder.path().join("state")).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let mut sled = Sled::open(&dir.path().join("state")).unwrap();
         sled.write(vec![(vec![0, 1], Some(vec![7]))]).unwrap();
         assert_eq!(sled.entries().unwrap(), [(vec![0, 1], vec![7])]);
     }
 
-    fn blobs(folder: &Path) -> usize {
-        fs::read_dir(folder.join(BLOBS)).unwrap().count()
+    fn blobs(dir: &Path) -> usize {
+        fs::read_dir(dir.join(BLOBS)).unwrap().count()
     }
 
     #[test]
     fn large_neighbours_leave_no_files_beside_the_log() {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path().join("state");
-        let mut sled = Sled::open(&folder).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path().join("state");
+        let mut sled = Sled::open(&dir).unwrap();
         for len in [16 * 1024, VALUE_MAX, PART_MAX, 100_000, 10, 16 * 1024] {
             for n in 0..100 {
                 sled.write(vec![(vec![0, n], Some(vec![n; len]))]).unwrap();
-                assert_eq!(blobs(&folder), 0, "record {n} of {len} bytes");
+                assert_eq!(blobs(&dir), 0, "record {n} of {len} bytes");
             }
         }
         assert!(!sled.has_large);
@@ -358,8 +359,8 @@ mod tests {
 
     #[test]
     fn a_record_that_got_shorter_leaves_no_part_behind() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut sled = Sled::open(&folder.path().join("state")).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let mut sled = Sled::open(&dir.path().join("state")).unwrap();
         let key = vec![0, 1];
         for (len, parts) in [
             (PART_MAX, 0),

@@ -1,4 +1,4 @@
-//! Ordered tables of keys and values: all that the history asks of a storage engine.
+//! The interface between the history store and its storage engine: ordered key-value tables.
 
 use std::ops::ControlFlow;
 
@@ -6,34 +6,28 @@ use vigilmon_common::time::Time;
 
 use super::error::Cause;
 
-/// A table.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Table {
-    /// Single values.
+    /// Individual metadata values.
     Meta,
     /// Groups of results by number, until they are sealed.
     Log,
-    /// Audit entries.
     Audit,
-    /// Deliveries.
     Deliveries,
     /// Assignment spans.
     Spans,
-    /// Incidents.
     Incidents,
-    /// Which incidents a monitor had.
+    /// An index of incidents by monitor.
     IncidentsOf,
-    /// Events.
     Events,
-    /// The last pings of heartbeats.
+    /// Each heartbeat's recent pings.
     Pings,
-    /// Groups of pings by number, until all heartbeats are stored as of them.
+    /// Ping groups by sequence number, until a checkpoint of all heartbeats covers them.
     PingLog,
-    /// Kept bodies of pings.
     PingBodies,
-    /// What uptime is made of.
+    /// The periods from which uptime is calculated.
     Marks,
-    /// Hours whose results are not in their summaries yet.
+    /// Markers for hours whose summaries are missing or stale.
     Unsummarised,
     /// Blocks of results that started on this day since the Unix epoch.
     Day(i64),
@@ -95,30 +89,30 @@ impl Table {
 const DAY_PREFIX: &str = "results-";
 const MONTH_PREFIX: &str = "summaries-";
 
-/// One write of a batch: a key, and its value or that it goes away.
+/// One write of a batch. A value of `None` deletes the key.
 pub(super) type Put = (Table, Vec<u8>, Option<Vec<u8>>);
 
-/// Behind every key.
+/// Sorts after every key.
 pub(super) const END: &[u8] = &[u8::MAX; 64];
 
-/// Takes a key and its value, and says whether a scan goes on.
+/// Receives each key and value of a scan, and returns whether to continue.
 pub(super) type Show<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause> + 'a;
 
 /// A storage engine. All calls block.
 pub(super) trait Tables: Send + Sync {
-    /// Writes all or nothing; with `is_synced` it is on the disk afterwards. Of a key that comes twice
-    /// the last value counts.
+    /// Writes a batch atomically, and durably if `is_synced`. For duplicate keys, the last value
+    /// wins.
     fn write(&self, puts: Vec<Put>, is_synced: bool) -> Result<(), Cause>;
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause>;
 
-    /// `scan` of a range that is not empty.
+    /// Implements `scan` for a non-empty range.
     fn visit(
         &self,
         table: Table,
         range: (&[u8], &[u8]),
         is_reverse: bool,
-        show: &mut Show<'_>,
+        visitor: &mut Show<'_>,
     ) -> Result<(), Cause>;
 
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause>;
@@ -126,7 +120,7 @@ pub(super) trait Tables: Send + Sync {
     /// The tables that exist, in order.
     fn all(&self) -> Vec<Table>;
 
-    /// Drops the table of a day or a month. One that is in use may stay until the next call.
+    /// Drops a day or month table. A table in use may remain until the next call.
     fn drop_table(&self, table: Table) -> Result<(), Cause>;
 
     /// Bytes on disk.
@@ -134,19 +128,19 @@ pub(super) trait Tables: Send + Sync {
 }
 
 impl dyn Tables + '_ {
-    /// Shows keys and values from `from` up to, but not with, `to`, until told to stop. What is written
-    /// meanwhile may be shown or not.
+    /// Visits the entries in `from..to` until the visitor breaks. Concurrent writes may or may not
+    /// be visible.
     pub(super) fn scan(
         &self,
         table: Table,
         (from, to): (&[u8], &[u8]),
         is_reverse: bool,
-        mut show: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause>,
+        mut visitor: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause>,
     ) -> Result<(), Cause> {
         if from >= to {
             return Ok(());
         }
-        self.visit(table, (from, to), is_reverse, &mut show)
+        self.visit(table, (from, to), is_reverse, &mut visitor)
     }
 
     /// The days that have a table, oldest first.

@@ -1,5 +1,5 @@
-//! The accept loop of the servers that speak TLS: handshakes beside each other, bounded in number and
-//! time, so that one slow client keeps nobody waiting.
+//! The accept loop of the TLS servers. Handshakes run concurrently, with a limit and a timeout, so
+//! that a slow client does not delay others.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,19 +18,17 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use crate::engine::IntakeStatus;
 use crate::listener::{ConnectionLimit, Evictable, LimitedListener, Listener, Slot, Usage};
 
-/// Connections at once whose handshake is under way, or for which the server has no place yet;
-/// further ones wait in the listener's queue.
+/// The maximum number of connections that are in their handshake or waiting to be queued for the
+/// server. Further connections wait in the listen backlog.
 const HANDSHAKES_MAX: usize = 256;
-/// How long a handshake may take.
 const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(10);
-/// Connections that may wait for the server.
+/// The capacity of the queue of established connections.
 const ACCEPTED_MAX: usize = 64;
 
-/// What [`accept`] gives, as a listener of the HTTP server.
+/// A TLS listener for the HTTP server, which yields the connections from [`accept`].
 pub struct Secure {
-    /// Where it listens.
+    /// The local address.
     pub address: SocketAddr,
-    /// What was accepted.
     pub connections: mpsc::Receiver<io::Result<TlsStream<TcpStream>>>,
 }
 
@@ -41,11 +39,11 @@ impl Listener for Secure {
         match self.connections.recv().await {
             Some(accepted) => {
                 let stream = accepted?;
-                // A peer that is gone already is served nothing, whatever its address.
+                // A disconnected peer gets no response, so its address does not matter.
                 let peer = stream.get_ref().0.peer_addr().unwrap_or(self.address);
                 Ok((stream, peer))
             }
-            // The accept loop has ended: so will the server.
+            // The accept loop has ended, and the server is about to.
             None => std::future::pending().await,
         }
     }
@@ -145,9 +143,9 @@ fn spawn_loop<S: Send + 'static>(
                     () = slot.evicted() => None,
                 };
                 if let Some(stream) = stream
-                    && let Ok(place) = sender.reserve().await
+                    && let Ok(permit) = sender.reserve().await
                 {
-                    place.send(Ok(established(stream, slot)));
+                    permit.send(Ok(established(stream, slot)));
                 }
                 Ok(())
             });

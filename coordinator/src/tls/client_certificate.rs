@@ -1,5 +1,5 @@
-//! Whether the key that a user gives for a client certificate belongs to it: said when the monitor is saved, not when
-//! its checks fail.
+//! Verifies that a client certificate matches its key, so that a mismatch is reported when the
+//! monitor is saved instead of when its checks fail.
 
 use rustls::crypto::aws_lc_rs;
 use rustls::sign::CertifiedKey;
@@ -8,10 +8,10 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use vigilmon_common::monitor::ClientCertificate;
 
-/// Says what is wrong with a certificate and its key, in one line that shows nothing of either.
+/// Validates a certificate and its key.
 ///
 /// # Errors
-/// One of them cannot be read, or they do not belong together.
+/// Either cannot be parsed, or they do not match. The one-line message quotes neither.
 pub(crate) fn check(client: &ClientCertificate) -> Result<(), String> {
     let certificates = CertificateDer::pem_slice_iter(client.certificate.as_bytes());
     let certificates = certificates.collect::<Result<Vec<_>, _>>();

@@ -1,4 +1,4 @@
-//! By what this machine is known, as far as it can be seen from here.
+//! Discovers this host's names and IP addresses for the server certificate.
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
@@ -6,18 +6,18 @@ use std::net::{IpAddr, SocketAddr};
 use url::Url;
 use vigilmon_common::server_names::{self, Known, NAMES_MAX};
 
-/// Where Linux says how the machine, or the container, is called: now, and at its next start.
+/// The hostname of the Linux host or container: the current one, and the one for the next boot.
 const HOST_NAME_FILES: [&str; 2] = ["/proc/sys/kernel/hostname", "/etc/hostname"];
 const HOSTS_FILE: &str = "/etc/hosts";
 
-/// The names for the coordinator's own certificate: all by which this machine can be reached, the host
-/// of the address for people, and what the operator `given`.
+/// The names for the generated server certificate: this host's names and addresses, the host of the
+/// public URL, and the `configured` names.
 #[must_use]
-pub fn server_names(listen: SocketAddr, public_url: &Url, given: &[String]) -> Vec<String> {
+pub fn server_names(listen: SocketAddr, public_url: &Url, configured: &[String]) -> Vec<String> {
     let mut host_names = host_names();
     host_names.extend(super::own_names(listen, None));
     let chosen = server_names::choose(&Known {
-        given: given.to_vec(),
+        given: configured.to_vec(),
         public_host: public_url.host_str().map(str::to_owned),
         host_names,
         addresses: addresses(),
@@ -70,8 +70,8 @@ mod tests {
     #[test]
     fn a_coordinator_that_listens_everywhere_names_every_address_of_the_machine() {
         let url = Url::parse("https://status.example.org").unwrap();
-        let given = ["203.0.113.5".to_owned()];
-        let names = server_names("0.0.0.0:8441".parse().unwrap(), &url, &given);
+        let configured = ["203.0.113.5".to_owned()];
+        let names = server_names("0.0.0.0:8441".parse().unwrap(), &url, &configured);
         for interface in if_addrs::get_if_addrs().unwrap() {
             let address = interface.ip().to_string();
             assert!(names.contains(&address), "{address} in {names:?}");

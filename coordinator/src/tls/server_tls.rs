@@ -1,9 +1,9 @@
-//! Which certificate a server shows: the operator's, read from files and changed while it serves, or
-//! the coordinator's own.
+//! Selects the certificate that a server presents: the operator's, which can be reloaded at
+//! runtime, or the one from the built-in CA.
 //!
-//! At gRPC's server both live beside each other: the operator's is shown to clients that ask for a
-//! name in it, the own one to all others. So the command line on this machine, and agents that go
-//! by `ca.pem`, reach the coordinator whatever the operator's certificate says.
+//! The gRPC server uses both. It presents the operator's certificate if that covers the client's
+//! SNI name, and the built-in one otherwise. The local CLI and agents that trust `ca.pem` can
+//! therefore connect regardless of the operator's certificate.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,39 +19,36 @@ use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::tls::{self, InvalidPem};
 
-/// A certificate with its chain and its key, which fit each other.
+/// A certificate chain and its matching key.
 #[derive(Clone, Debug)]
 pub struct Certificate(Arc<CertifiedKey>);
 
-/// Files of the operator that are no certificate with its key.
+/// The operator's certificate or key file is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// The certificate's file.
+    /// The certificate file cannot be read or parsed.
     #[error("{0}")]
     Certificate(InvalidPem),
-    /// The key's file.
+    /// The key file cannot be read or parsed.
     #[error("{0}")]
     Key(InvalidPem),
-    /// They do not fit, or are of a sort that TLS does not know.
+    /// The key does not match the certificate, or their type is unsupported.
     #[error("{} and {} are not a valid certificate and key pair: {error}", .cert.display(), .key.display())]
     Misfit {
-        /// The certificate's file.
         cert: PathBuf,
-        /// The key's file.
         key: PathBuf,
-        /// What is wrong.
         error: rustls::Error,
     },
 }
 
 impl CertificateError {
-    /// Whether the key's file is what is wrong.
+    /// Whether the error concerns the key file.
     #[must_use]
     pub const fn is_of_key(&self) -> bool {
         matches!(self, Self::Key(_))
     }
 
-    /// What to do about it.
+    /// A hint on how to fix the error.
     #[must_use]
     pub const fn remedy(&self) -> &'static str {
         match self {
@@ -65,10 +62,10 @@ impl CertificateError {
 }
 
 impl Certificate {
-    /// Takes a chain, the server's own certificate first, and its key.
+    /// Combines a chain, leaf first, with its key.
     ///
     /// # Errors
-    /// They do not fit each other.
+    /// The key does not match the certificate.
     pub fn new(
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
@@ -82,7 +79,7 @@ impl Certificate {
     /// Reads both files.
     ///
     /// # Errors
-    /// One cannot be read, or they do not fit each other.
+    /// A file cannot be read, or the key does not match the certificate.
     pub fn read(cert: &Path, key: &Path) -> Result<Self, CertificateError> {
         Self::read_with(cert, key, Self::new)
     }
@@ -140,7 +137,7 @@ impl Certificate {
     }
 }
 
-/// What a server shows; clones show the same.
+/// A server's certificate resolver. Clones share their certificates.
 #[derive(Clone, Debug)]
 pub struct ServerTls(Arc<Both>);
 
@@ -151,31 +148,31 @@ struct Both {
 }
 
 impl ServerTls {
-    /// Shows the operator's certificate for the names in it, else the own; without an own one
-    /// always the operator's.
+    /// Presents the operator's `custom` certificate for the names that it covers, and `built_in`
+    /// otherwise. Without `built_in`, always presents `custom`.
     #[must_use]
-    pub fn new(own: Option<Certificate>, given: Option<Certificate>) -> Self {
-        let given = ArcSwap::from_pointee(given);
-        Self(Arc::new(Both { own, given }))
+    pub fn new(built_in: Option<Certificate>, custom: Option<Certificate>) -> Self {
+        let custom = ArcSwap::from_pointee(custom);
+        Self(Arc::new(Both { own: built_in, given: custom }))
     }
 
-    /// Shows another certificate of the operator's to those who come from now on.
-    pub fn change(&self, given: Option<Certificate>) {
-        self.0.given.store(Arc::new(given));
+    /// Replaces the operator's certificate for new connections.
+    pub fn change(&self, custom: Option<Certificate>) {
+        self.0.given.store(Arc::new(custom));
     }
 
-    /// A server's side of TLS 1.3 for gRPC: both ends are ours.
+    /// The server configuration for gRPC. It allows only TLS 1.3, because both ends are Vigilmon.
     ///
     /// # Errors
-    /// The process has no TLS provider.
+    /// No TLS provider is available.
     pub fn grpc(&self) -> Result<Arc<ServerConfig>, rustls::Error> {
         self.config(&[&TLS13], &[b"h2"])
     }
 
-    /// A server's side of TLS for pages.
+    /// The server configuration for HTTPS.
     ///
     /// # Errors
-    /// The process has no TLS provider.
+    /// No TLS provider is available.
     pub fn https(&self) -> Result<Arc<ServerConfig>, rustls::Error> {
         self.config(&[&TLS13, &TLS12], &[b"h2", b"http/1.1"])
     }
@@ -195,13 +192,13 @@ impl ServerTls {
     }
 
     fn choose(&self, name: Option<&str>) -> Option<Certificate> {
-        let given = self.0.given.load();
-        let Some(own) = &self.0.own else {
-            return given.as_ref().clone();
+        let custom = self.0.given.load();
+        let Some(built_in) = &self.0.own else {
+            return custom.as_ref().clone();
         };
-        let asked = name.filter(|name| *name != SERVER_NAME);
-        let fits = asked.and_then(|name| given.as_ref().clone().filter(|given| given.is_for(name)));
-        Some(fits.unwrap_or_else(|| own.clone()))
+        let requested = name.filter(|name| *name != SERVER_NAME);
+        let matching = requested.and_then(|name| custom.as_ref().clone().filter(|custom| custom.is_for(name)));
+        Some(matching.unwrap_or_else(|| built_in.clone()))
     }
 }
 

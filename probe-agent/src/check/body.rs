@@ -1,8 +1,8 @@
-//! Bodies as they come: decoded, and never more of them than a bound.
+//! Decompresses and buffers response bodies, up to a size limit.
 //!
-//! `Content-Encoding` may name `gzip` and `deflate` in any spelling, also one upon the other.
-//! `deflate` is read with and without its zlib header, as browsers do, since servers send both. A
-//! body in another encoding cannot be read, and nothing is sought in its compressed bytes.
+//! `Content-Encoding` may list `gzip` and `deflate` in any case, and may stack them. As in
+//! browsers, `deflate` is accepted with or without its zlib header, because servers send both. A
+//! body in any other encoding is unreadable, and its compressed bytes are never searched.
 
 use std::io::{self, Write};
 
@@ -12,27 +12,27 @@ use flate2::write::GzDecoder;
 use flate2::{Decompress, FlushDecompress, Status};
 use http::header::{CONTENT_ENCODING, HeaderMap};
 
-/// What a request asks for.
+/// The value of the `Accept-Encoding` header.
 pub(super) const ACCEPTED: &str = "gzip,deflate";
-/// Most encodings upon each other. Two happen where a proxy compresses what was compressed.
+/// The maximum number of stacked encodings. Two occur when a proxy recompresses a body.
 const DECODERS_MAX: usize = 3;
-/// First size of the buffer of a body that comes in more than one piece, in bytes; also how much
-/// room `deflate` gets at a time.
+/// The initial buffer size for a body with several chunks, and the output increment for `deflate`,
+/// in bytes.
 const ROOM: usize = 16 * 1024;
 
-/// The part of a body that has come.
+/// The decoded body received so far.
 #[derive(Debug)]
 pub(super) struct Body {
-    /// The only piece so far; most answers have one, which needs no copy.
+    /// The only chunk so far. Most responses have just one, which needs no copy.
     first: Bytes,
     whole: Vec<u8>,
-    /// In the order in which they are undone.
+    /// In decoding order.
     decoders: Vec<Decoder>,
     max: usize,
     truncated: bool,
 }
 
-/// An encoding that is not read, as the answer names it.
+/// An unsupported encoding, as written in the response.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct UnknownEncoding(pub(super) String);
 
@@ -45,7 +45,7 @@ impl Body {
         })
     }
 
-    /// The same for a body that is kept as it comes.
+    /// Like `new`, without decoding.
     pub(super) fn identity(max: usize) -> Self {
         Self {
             first: Bytes::new(),
@@ -56,42 +56,38 @@ impl Body {
         }
     }
 
-    /// Takes the next piece.
-    ///
-    /// # Errors
-    /// It cannot be decoded.
-    pub(super) fn push(&mut self, piece: Bytes) -> io::Result<()> {
-        let mut piece = piece;
+    /// Decodes and appends the next chunk.
+    pub(super) fn push(&mut self, chunk: Bytes) -> io::Result<()> {
+        let mut chunk = chunk;
         for decoder in &mut self.decoders {
-            piece = decoder.push(&piece)?.into();
+            chunk = decoder.push(&chunk)?.into();
             self.truncated |= decoder.produced > self.max;
         }
-        if self.bytes().is_empty() && piece.len() <= self.max {
-            self.first = piece;
+        if self.bytes().is_empty() && chunk.len() <= self.max {
+            self.first = chunk;
             return Ok(());
         }
         if self.whole.is_empty() {
             let first = std::mem::take(&mut self.first);
             self.append(&first);
         }
-        self.append(&piece);
+        self.append(&chunk);
         Ok(())
     }
 
-    fn append(&mut self, piece: &[u8]) {
-        let kept = piece.len().min(self.max - self.whole.len());
-        self.truncated |= kept < piece.len();
+    fn append(&mut self, chunk: &[u8]) {
+        let kept = chunk.len().min(self.max - self.whole.len());
+        self.truncated |= kept < chunk.len();
         let length = self.whole.len() + kept;
         if length > self.whole.capacity() {
-            // Doubled as usual, but never beyond the bound.
+            // Double the capacity, up to the limit.
             let capacity = length.max(2 * self.whole.capacity()).max(ROOM);
             let more = capacity.min(self.max) - self.whole.len();
             self.whole.reserve_exact(more);
         }
-        self.whole.extend_from_slice(&piece[..kept]);
+        self.whole.extend_from_slice(&chunk[..kept]);
     }
 
-    /// What has come.
     pub(super) fn bytes(&self) -> &[u8] {
         if self.whole.is_empty() {
             &self.first
@@ -100,15 +96,15 @@ impl Body {
         }
     }
 
-    /// Whether there was more than is kept.
+    /// Whether the body exceeded the limit.
     pub(super) fn is_truncated(&self) -> bool {
         self.truncated
     }
 
-    /// Says that no more will come.
+    /// Marks the end of the body.
     ///
     /// # Errors
-    /// What came ends in the middle of its encoding.
+    /// The compressed stream is incomplete.
     pub(super) fn end(&mut self) -> io::Result<()> {
         if self.truncated {
             return Ok(());
@@ -116,7 +112,7 @@ impl Body {
         self.decoders.iter_mut().try_for_each(Decoder::end)
     }
 
-    /// What has come, without a copy.
+    /// Returns the body without copying it.
     pub(super) fn into_bytes(self) -> Bytes {
         if self.whole.is_empty() {
             self.first
@@ -135,7 +131,7 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
                 "" | "identity" | "none" | "binary" | "7bit" | "8bit" => continue,
                 "gzip" | "x-gzip" => Kind::Gzip(None),
                 "deflate" => Kind::Deflate(None),
-                // A charset in the wrong header, as some servers send it: the text is there.
+                // Some servers put a charset in this header. The body is not compressed.
                 charset if Encoding::for_label(charset.as_bytes()).is_some() => continue,
                 _ => return Err(UnknownEncoding(name.to_owned())),
             };
@@ -151,24 +147,24 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
             });
         }
     }
-    // The last that was applied is undone first.
+    // Decode in reverse order of encoding.
     decoders.reverse();
     Ok(decoders)
 }
 
-/// Undoes one encoding, and stops once it has produced more than a bound.
+/// Decodes one encoding, and stops once its output exceeds `max`.
 #[derive(Debug)]
 struct Decoder {
     kind: Kind,
-    /// Whether anything came.
+    /// Whether any input was received.
     begun: bool,
-    /// Whether the encoding is over; what follows is ignored, as browsers do.
+    /// Whether the compressed stream has ended. Trailing bytes are ignored, as in browsers.
     ended: bool,
     produced: usize,
     max: usize,
 }
 
-/// The state of a decoder is large, so it is made when the first byte is there.
+/// Decoder state is large, so it is allocated when the first byte arrives.
 #[derive(Debug)]
 enum Kind {
     Gzip(Option<Box<GzDecoder<Vec<u8>>>>),
@@ -184,12 +180,12 @@ impl Decoder {
             return Ok(Vec::new());
         }
         self.begun = true;
-        let room = self.max + 1 - self.produced;
+        let limit = self.max + 1 - self.produced;
         let (output, ended) = match &mut self.kind {
-            Kind::Gzip(state) => gunzip(state.get_or_insert_with(new_member), input, room)?,
+            Kind::Gzip(state) => gunzip(state.get_or_insert_with(new_member), input, limit)?,
             Kind::Deflate(state) => {
                 let state = state.get_or_insert_with(|| Decompress::new(has_zlib_header(first)));
-                inflate(state, input, room)?
+                inflate(state, input, limit)?
             }
         };
         self.ended = ended;
@@ -202,15 +198,14 @@ impl Decoder {
             return Ok(());
         }
         match &mut self.kind {
-            // It knows its end only when told, since a checksum follows the data.
+            // gzip must be finished explicitly, because a checksum follows the data.
             Kind::Gzip(Some(member)) => member.try_finish(),
             Kind::Gzip(None) | Kind::Deflate(_) => Err(io::ErrorKind::UnexpectedEof.into()),
         }
     }
 }
 
-/// Whether `deflate` begins as zlib does: with the number of its method, 8, which no raw stream
-/// has there.
+/// Whether a `deflate` body starts with zlib's compression method 8, which a raw stream never does.
 fn has_zlib_header(first: u8) -> bool {
     first & 0x0f == 8
 }
@@ -219,21 +214,21 @@ fn new_member() -> Box<GzDecoder<Vec<u8>>> {
     Box::new(GzDecoder::new(Vec::new()))
 }
 
-/// Decodes until the input or the room is used up; `true` at the end of the encoding. Each write
-/// yields a few KiB at most, so that little is produced beyond the room.
+/// Decodes until the input ends or the output reaches `limit`. Returns `true` at the end of the
+/// stream. Each write yields at most a few KiB, so the overshoot is small.
 fn gunzip(
     member: &mut Box<GzDecoder<Vec<u8>>>,
     mut input: &[u8],
-    room: usize,
+    limit: usize,
 ) -> io::Result<(Vec<u8>, bool)> {
     let mut output = Vec::new();
     while let Some(&next) = input.first() {
-        let taken = member.write(input)?;
-        input = &input[taken..];
-        if output.len() + member.get_ref().len() >= room {
+        let consumed = member.write(input)?;
+        input = &input[consumed..];
+        if output.len() + member.get_ref().len() >= limit {
             break;
         }
-        if taken > 0 {
+        if consumed > 0 {
             continue;
         }
         member.try_finish()?;
@@ -249,18 +244,18 @@ fn gunzip(
     Ok((output, false))
 }
 
-fn inflate(state: &mut Decompress, mut input: &[u8], room: usize) -> io::Result<(Vec<u8>, bool)> {
+fn inflate(state: &mut Decompress, mut input: &[u8], limit: usize) -> io::Result<(Vec<u8>, bool)> {
     let mut output = Vec::new();
-    while output.len() < room {
+    while output.len() < limit {
         output.reserve(ROOM);
         let before = (state.total_in(), output.len());
         let status = state.decompress_vec(input, &mut output, FlushDecompress::None)?;
-        let taken = usize::try_from(state.total_in() - before.0).unwrap_or(input.len());
-        input = &input[taken..];
+        let consumed = usize::try_from(state.total_in() - before.0).unwrap_or(input.len());
+        input = &input[consumed..];
         if status == Status::StreamEnd {
             return Ok((output, true));
         }
-        if taken == 0 && output.len() == before.1 {
+        if consumed == 0 && output.len() == before.1 {
             break;
         }
     }

@@ -1,8 +1,8 @@
-//! Addresses to a connection.
+//! Resolves a host and connects to one of its addresses.
 //!
-//! Every address passes the policy before it is tried. Several are raced as RFC 8305 says: the
-//! next one, of the other family, starts 250 ms after the last or at once when that failed. The
-//! first connection wins, the others are dropped.
+//! Every address is checked against the address policy first. Multiple addresses are raced as in
+//! RFC 8305 (Happy Eyeballs): the next attempt uses the other family, and starts after 250 ms or as
+//! soon as the previous one fails. The first connection wins, and the others are dropped.
 
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
@@ -23,9 +23,9 @@ use super::failure::{self, Failure, SystemRoutes};
 use super::trace::{Phase, Trace};
 use super::{Checker, proxy, sockets};
 
-/// How long an address may take before the next is tried beside it.
+/// The delay before the next address is tried in parallel.
 const STAGGER: Duration = Duration::from_millis(250);
-/// Most addresses of a name that are tried.
+/// The maximum number of addresses tried per hostname.
 const ADDRESSES_MAX: usize = 16;
 
 /// The settings that select the address of a host.
@@ -71,7 +71,7 @@ pub(super) async fn to_origin(
     directly((host, port), route, checker, deadline, trace).await
 }
 
-/// Connects to a server by its address, or to the backend that the monitor names for it.
+/// Connects to a server, or to the monitor's `connect_to` backend instead.
 pub(super) async fn to_server(
     server: &HostPort,
     options: &Options,
@@ -103,7 +103,7 @@ pub(super) async fn directly(
     Ok(stream)
 }
 
-/// What `attempt` gives for the first of these addresses with which it succeeds, of those that may be reached.
+/// Races `attempt` over the addresses that the policy allows, and returns the first success.
 pub(super) async fn first<T, F>(
     ips: Vec<IpAddr>,
     port: u16,
@@ -151,17 +151,17 @@ async fn resolve(
         Host::Domain(name) => {
             trace.enter(Phase::Dns);
             let left = deadline.saturating_duration_since(clock::by_timers());
-            // Clearly before the check ends: who is to blame for a silent lookup, only the lookup knows.
-            let within = left - left / 10;
+            // Time out before the check does: only the resolver can tell whose fault a timeout is.
+            let time_limit = left - left / 10;
             let (resolver, policy) = (&checker.resolver, &checker.addresses);
             let found = match route.resolver {
                 Some(server) => {
-                    Box::pin(resolver.resolve_through(server, policy, name, family, within)).await
+                    Box::pin(resolver.resolve_through(server, policy, name, family, time_limit)).await
                 }
                 None if policy.is_public_only() => {
-                    Box::pin(resolver.resolve_public(name, family, within)).await
+                    Box::pin(resolver.resolve_public(name, family, time_limit)).await
                 }
-                None => resolver.resolve(name, family, within).await,
+                None => resolver.resolve(name, family, time_limit).await,
             };
             trace.leave();
             return found;
@@ -177,8 +177,8 @@ async fn resolve(
     }
 }
 
-/// The addresses that the policy allows; a failure when it allows none. Such a target was never
-/// looked at, so that is no vote against it.
+/// The addresses that the policy allows. If it denies all, the check is inconclusive, because the
+/// target was never contacted.
 pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<IpAddr>, Failure> {
     let mut first_denied = None;
     let mut allowed = ips;
@@ -204,11 +204,11 @@ pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<
 /// Alternates between the families, beginning with that of the first address.
 fn interleaved(ips: Vec<IpAddr>, port: u16) -> VecDeque<SocketAddr> {
     let begins_v4 = ips.first().is_some_and(IpAddr::is_ipv4);
-    let (mut ours, mut others): (VecDeque<_>, VecDeque<_>) =
+    let (mut preferred, mut others): (VecDeque<_>, VecDeque<_>) =
         ips.into_iter().partition(|ip| ip.is_ipv4() == begins_v4);
-    let mut order = VecDeque::with_capacity(ours.len() + others.len());
-    while order.len() < ADDRESSES_MAX && !(ours.is_empty() && others.is_empty()) {
-        let next = [ours.pop_front(), others.pop_front()];
+    let mut order = VecDeque::with_capacity(preferred.len() + others.len());
+    while order.len() < ADDRESSES_MAX && !(preferred.is_empty() && others.is_empty()) {
+        let next = [preferred.pop_front(), others.pop_front()];
         order.extend(
             next.into_iter()
                 .flatten()
@@ -268,17 +268,18 @@ where
     }
 }
 
-/// Of two failures the one that tells more, of equal ones the first.
-fn telling(before: Option<Failure>, now: Failure) -> Failure {
-    // Without a route in one family the other speaks; without descriptors or ports nobody can.
+/// The more significant of two failures, or the earlier one in a tie.
+fn telling(earlier: Option<Failure>, later: Failure) -> Failure {
+    // A missing route defers to the other family's result. Other agent faults, such as exhausted
+    // descriptors or ports, override any result.
     let weight = |failure: &Failure| match &failure.outcome {
         Outcome::Inconclusive(reason) if reason.code == ReasonCode::AgentRoute => 0,
         Outcome::Up | Outcome::Degraded(_) | Outcome::Down(_) => 1,
         Outcome::Inconclusive(_) => 2,
     };
-    match before {
-        Some(before) if weight(&before) >= weight(&now) => before,
-        _ => now,
+    match earlier {
+        Some(earlier) if weight(&earlier) >= weight(&later) => earlier,
+        _ => later,
     }
 }
 

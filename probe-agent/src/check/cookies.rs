@@ -1,9 +1,8 @@
-//! Cookies that answers set on the way: many sites set one, send back to the same page and expect
-//! it there.
+//! The cookie jar for the redirects of one check. Many sites set a cookie, redirect to the same
+//! page and expect the cookie there.
 //!
-//! A cookie goes to later hops of the origin that set it (scheme, host and port), below its path,
-//! unless it has expired. Attributes that would widen or narrow this further are not read. Nothing
-//! outlives the check.
+//! An unexpired cookie is sent on later requests to the same origin (scheme, host and port) under
+//! its path. Other attributes that affect its scope are ignored.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -11,7 +10,7 @@ use http::header::{HeaderMap, SET_COOKIE};
 use url::{Origin, Url};
 use vigilmon_common::time::Time;
 
-/// Most cookies that a check keeps, and the longest in bytes: what browsers keep for a site.
+/// The maximum number and size (in bytes) of cookies, matching browsers' per-site limits.
 const COOKIES_MAX: usize = 50;
 const COOKIE_MAX: usize = 4096;
 
@@ -28,7 +27,8 @@ struct Cookie {
 }
 
 impl Cookies {
-    /// Takes the cookies that the answer of `url` sets. `now` says which have expired.
+    /// Stores the cookies set by the response from `url`, and removes those that it expires as of
+    /// `now`.
     pub(super) fn take(&mut self, url: &Url, headers: &HeaderMap, now: Time) {
         for header in headers.get_all(SET_COOKIE) {
             let mut parts = header.as_bytes().split(|&byte| byte == b';');
@@ -61,15 +61,15 @@ impl Cookies {
         self.0.iter().map(|cookie| (&*cookie.name, &*cookie.value))
     }
 
-    /// The value of the `Cookie` header for `url`: `own`, which the monitor sends, and what was
-    /// set beside it. Of a name that the monitor sends its own value stays.
-    pub(super) fn header(&self, url: &Url, own: Option<&[u8]>) -> Option<Vec<u8>> {
-        let own = own.unwrap_or_default();
+    /// The `Cookie` header for `url`: the monitor's `configured` cookies, which take precedence,
+    /// followed by the stored ones. `None` if no stored cookie applies.
+    pub(super) fn header(&self, url: &Url, configured: Option<&[u8]>) -> Option<Vec<u8>> {
+        let configured = configured.unwrap_or_default();
         let is_own = |name: &[u8]| {
-            let mut pairs = own.split(|&byte| byte == b';').filter_map(pair);
+            let mut pairs = configured.split(|&byte| byte == b';').filter_map(pair);
             pairs.any(|(other, _)| other == name)
         };
-        let mut all = own.to_vec();
+        let mut all = configured.to_vec();
         let set = self.0.iter().filter(|cookie| cookie.is_for(url));
         for cookie in set.filter(|cookie| !is_own(&cookie.name)) {
             if !all.is_empty() {
@@ -79,7 +79,7 @@ impl Cookies {
             all.push(b'=');
             all.extend_from_slice(&cookie.value);
         }
-        (all.len() > own.len()).then_some(all)
+        (all.len() > configured.len()).then_some(all)
     }
 }
 
@@ -97,7 +97,7 @@ impl Cookie {
     }
 }
 
-/// What follows the value of a cookie.
+/// The supported attributes of a `Set-Cookie` header.
 #[derive(Default)]
 struct Attributes {
     path: Option<String>,
@@ -127,13 +127,13 @@ impl Attributes {
     }
 }
 
-/// `name=value` without the blanks around both.
+/// Splits `name=value` and trims both parts.
 fn pair(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let at = text.iter().position(|&byte| byte == b'=')?;
     Some((text[..at].trim_ascii(), text[at + 1..].trim_ascii()))
 }
 
-/// The path of a cookie that names none: the folder of the page that set it.
+/// A cookie's default path: the directory of the page that set it.
 fn folder(path: &str) -> String {
     match path.rfind('/') {
         None | Some(0) => "/".to_owned(),
@@ -141,7 +141,7 @@ fn folder(path: &str) -> String {
     }
 }
 
-/// A date of HTTP, also with `-` between day, month and year, as many servers write it here.
+/// Parses an HTTP date. Also accepts `-` between day, month and year, which is common in cookies.
 fn date(text: &str) -> Option<Time> {
     let parsed = httpdate::parse_http_date(text)
         .or_else(|_| httpdate::parse_http_date(&text.replace('-', " ")));

@@ -1,11 +1,12 @@
-//! One DNS check: a question to one name server, and the judgement of its answer.
+//! DNS checks: queries one name server and evaluates its response.
 //!
-//! The question is put as it stands: one absolute name, one server, no cache. A datagram may get lost, so it is sent
-//! again every [`RESEND_AFTER`]; an answer that does not fit one is fetched over TCP. The library's resolver is not
-//! used here, since it asks several servers, tries again and hides the response code.
+//! The query uses one absolute name, one server and no cache. Over UDP it is resent every
+//! [`RESEND_AFTER`], and a truncated response is fetched again over TCP. The library's resolver is
+//! not used, because it queries several servers, retries, and hides the response code.
 //!
-//! A server that a monitor names is its target: the address policy holds for it, and silence is down. That of the
-//! agent's system is ours: it is mostly private, and silence is inconclusive.
+//! A server that the monitor specifies is the target: the address policy applies, and no response
+//! means down. The agent's system resolver usually has a private address and is exempt from the
+//! policy. If it does not respond, the check is inconclusive.
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,23 +30,22 @@ use super::trace::{Phase, Trace};
 use super::{Checker, connect, pause, udp};
 use crate::probe::Checked;
 
-/// How long an answer may take before the question is sent again: the shortest time that RFC 1035 recommends (section
-/// 4.2.1).
+/// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).
 const RESEND_AFTER: Duration = Duration::from_secs(2);
-/// The largest datagram that is asked for: it fits every network unfragmented.
+/// The advertised EDNS payload size, which avoids fragmentation on any network.
 const DATAGRAM: u16 = 1232;
-/// The largest datagram that is read; some servers send more than they were asked for.
+/// The receive buffer size. Some servers exceed the advertised size.
 const DATAGRAM_MAX: usize = 4096;
 /// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
 const ALIASES_MAX: usize = 20;
 
-/// Makes one check.
+/// Runs one check.
 pub(super) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    let asking = Box::pin(ask(checker, spec, &mut trace));
-    let ran = pause::until(deadline, checker.bounds.late, asking).await;
+    let querying = Box::pin(ask(checker, spec, &mut trace));
+    let ran = pause::until(deadline, checker.bounds.late, querying).await;
     let took = watch.elapsed();
     match trace.conclude(ran, timeout) {
         Ok(answered) => trace.judged(spec.judge(&answered, took)),
@@ -54,7 +54,7 @@ pub(super) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
     }
 }
 
-/// Without a server that the monitor names, what went wrong before there was an answer is the agent's own.
+/// Makes a failure to get a response from the system resolver inconclusive.
 fn by_the_system(checked: Checked) -> Checked {
     let Outcome::Down(reason) = checked.outcome else {
         return checked;
@@ -192,7 +192,7 @@ pub(super) async fn query(
     exchange(server, transport, &question, trace).await
 }
 
-/// Puts a question and waits for its answer, for as long as the future lives.
+/// Sends a query and waits for its response, without a timeout.
 async fn exchange(
     server: SocketAddr,
     transport: Transport,
@@ -207,7 +207,7 @@ async fn exchange(
     over_tcp(server, question, trace).await
 }
 
-/// The answer in a datagram; `None` where it does not fit one.
+/// Returns `None` if the response is truncated.
 async fn over_udp(
     server: SocketAddr,
     question: &Message,
@@ -235,7 +235,7 @@ async fn over_udp(
     }
 }
 
-/// The answer over a connection, where a length precedes each message.
+/// Over TCP, each message is prefixed with its length.
 async fn over_tcp(
     server: SocketAddr,
     question: &Message,
@@ -277,10 +277,10 @@ fn written(question: &Message) -> Result<Vec<u8>, Failure> {
     })
 }
 
-/// What came for a question.
+/// A response that matches the query.
 enum Answer {
     Whole(Message),
-    /// It did not fit the datagram.
+    /// The response did not fit in a datagram.
     Truncated,
 }
 
@@ -293,7 +293,7 @@ impl Answer {
     }
 }
 
-/// Reads an answer; `None` where it is none to this question, as of somebody who guesses.
+/// Parses a response. Returns `None` if it does not match the query, as with a spoofed one.
 fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<Answer>, Failure> {
     let Ok(header) = Header::read(&mut BinDecoder::new(bytes)) else {
         return Ok(None);
@@ -302,19 +302,19 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
         return Ok(None);
     }
     if header.truncation {
-        // What is there may end in the middle of a record.
+        // The data may end in the middle of a record.
         return Ok(Some(Answer::Truncated));
     }
     let answer = Message::from_vec(bytes).map_err(|_| broken(server))?;
     let same = |(ours, theirs): (&Query, &Query)| {
         ours.query_type() == theirs.query_type() && ours.name().eq_ignore_root(theirs.name())
     };
-    // A server that could not read the question has nothing to repeat.
-    let repeats = match &answer.queries[..] {
+    // A server that could not parse the query does not echo it.
+    let matches_query = match &answer.queries[..] {
         [] => answer.response_code != ResponseCode::NoError,
         queries => question.queries.iter().zip(queries).all(same),
     };
-    Ok(repeats.then_some(Answer::Whole(answer)))
+    Ok(matches_query.then_some(Answer::Whole(answer)))
 }
 
 fn broken(server: SocketAddr) -> Failure {

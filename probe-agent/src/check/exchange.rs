@@ -1,9 +1,8 @@
-//! One request and its answer on a connection, within bounds.
+//! Sends one HTTP request on a connection and reads the response.
 //!
-//! Header sections are read up to 64 KiB and 500 lines, bodies up to 1 MiB after decoding; nothing
-//! that a server sends takes more memory than that. HTTP/1 responses are read as
-//! leniently as curl reads them ([`super::http1`]). The check drives the connection itself, and the
-//! connection ends with it.
+//! Headers are limited to 64 KiB and 500 lines, and bodies to 1 MiB after decoding, which bounds
+//! memory use. HTTP/1 responses are parsed as leniently as in curl ([`super::http1`]). The check
+//! polls the connection itself, so the connection ends with the check.
 
 use std::error::Error as _;
 use std::future::poll_fn;
@@ -38,58 +37,58 @@ pub(super) const BODY_MAX: usize = 1024 * 1024;
 /// What HTTP/2 adds to the size of each header (RFC 9113, section 6.5.2).
 const HTTP2_OVERHEAD: usize = 32;
 
-/// How much of a body is read that nothing is demanded of, in bytes and in time. To hang up in the
-/// middle of a small body resets the connection, which servers log as an error.
+/// The size and time limits for reading a body that no assertion needs. Closing in the middle of a
+/// small body resets the connection, which servers log as an error.
 const UNNEEDED_MAX: usize = 64 * 1024;
 pub(super) const UNNEEDED_TIME: Duration = Duration::from_millis(250);
-/// The time between two searches for keywords in a body that is still coming.
+/// The interval between keyword searches in an incomplete body.
 const SEARCH_EVERY: Duration = Duration::from_millis(100);
 
-/// What came back.
+/// A response with its decoded body.
 #[derive(Debug)]
 pub(super) struct Page {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
-    /// Whether there was more of it.
+    /// Whether the body was read only in part.
     pub(super) truncated: bool,
 }
 
 /// How much of a body is read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Wanted {
-    /// None of it is kept: the answer leads elsewhere.
+    /// Discard the body, as for a redirect.
     Nothing,
-    /// The beginning, for people. The head has failed, and a broken body changes nothing.
+    /// Read the start for the excerpt. The status or headers already failed, so body errors are
+    /// ignored.
     Excerpt,
-    /// The beginning. The head has passed; only a body that is seen to be broken fails.
+    /// Read the start. The status and headers passed, so only a transfer error fails the check.
     Soundness,
-    /// All of it, for the time that it takes. What it says is for people.
+    /// Read to the end to measure the latency. The content is used only for the excerpt.
     End,
-    /// Until the keywords are there.
+    /// Read until all keywords are found.
     Keywords,
-    /// All of it.
+    /// Read the whole body for the assertions.
     Whole,
 }
 
-/// How an answer is read.
+/// Controls how a response is read.
 pub(super) struct Reading<'a> {
-    /// How much of the body is wanted, given status and headers.
+    /// Selects how much of the body to read from the status and headers.
     pub(super) wanted: &'a (dyn Fn(StatusCode, &HeaderMap) -> Wanted + Sync),
-    /// Whether all keywords are in what has come of a body.
+    /// Whether a partial body contains all keywords.
     pub(super) has_keywords: &'a (dyn Fn(&HeaderMap, &[u8]) -> bool + Sync),
-    /// When the check must be over.
+    /// The deadline of the check.
     pub(super) deadline: Instant,
-    /// How long a body is read at most that nothing is demanded of.
+    /// The time limit for reading a body that no assertion needs.
     pub(super) unneeded: Duration,
 }
 
-/// Why there is no answer to judge.
+/// Why there is no response to evaluate.
 #[derive(Debug)]
 pub(super) enum Broken {
-    /// The exchange failed.
     Failed(Failure),
-    /// The server wants to be asked over HTTP/1.1, and has not looked at the request.
+    /// The server requires HTTP/1.1 and has not processed the request.
     WantsHttp1,
 }
 
@@ -99,12 +98,12 @@ impl From<Failure> for Broken {
     }
 }
 
-/// Sends a request over HTTP/1.1 or HTTP/2 and reads the answer.
+/// Sends a request over HTTP/1.1 or HTTP/2 and reads the response.
 pub(super) async fn run<S>(
     stream: S,
     encrypted: bool,
     request: Request<Full<Bytes>>,
-    reading: &Reading<'_>,
+    options: &Reading<'_>,
     trace: &mut Trace,
 ) -> Result<Page, Broken>
 where
@@ -116,24 +115,24 @@ where
         let mut builder = http2::Builder::new(tasks.executor());
         let size = HEADERS_MAX + HEADER_LINES_MAX * HTTP2_OVERHEAD;
         builder.max_header_list_size(u32::try_from(size).unwrap_or(u32::MAX));
-        let shaken = builder.handshake(TokioIo::new(stream)).await;
-        let (mut sender, connection) = shaken.map_err(|e| broken(&e, trace))?;
+        let handshake = builder.handshake(TokioIo::new(stream)).await;
+        let (mut sender, connection) = handshake.map_err(|e| broken(&e, trace))?;
         let sent = sender.send_request(request);
-        drive(connection, answer(sent, reading, trace)).await
+        drive(connection, answer(sent, options, trace)).await
     } else {
         let progress = Progress::default();
         let mut stream = Parkable::new(stream, &progress);
         let method = request.method().clone();
         tokio::select! {
             biased;
-            done = run_http1(&mut stream, encrypted, request, reading, trace) => return done,
+            done = run_http1(&mut stream, encrypted, request, options, trace) => return done,
             () = progress.idle() => {}
         }
         stream.park().await;
         // Only the method affects how the response is read.
         let mut request = Request::default();
         *request.method_mut() = method;
-        run_http1(&mut stream, encrypted, request, reading, trace).await
+        run_http1(&mut stream, encrypted, request, options, trace).await
     }
 }
 
@@ -141,7 +140,7 @@ async fn run_http1(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     encrypted: bool,
     request: Request<Full<Bytes>>,
-    reading: &Reading<'_>,
+    options: &Reading<'_>,
     trace: &mut Trace,
 ) -> Result<Page, Broken> {
     let mut builder = http1::Builder::new();
@@ -150,18 +149,18 @@ async fn run_http1(
         .ignore_invalid_headers_in_responses(true);
     let is_head = request.method() == Method::HEAD;
     let stream = Http1Stream::new(stream, is_head, Arc::clone(&trace.has_received));
-    let shaken = builder.handshake(TokioIo::new(stream)).await;
-    let (mut sender, mut connection) = shaken.map_err(|e| broken(&e, trace))?;
+    let handshake = builder.handshake(TokioIo::new(stream)).await;
+    let (mut sender, mut connection) = handshake.map_err(|e| broken(&e, trace))?;
     let sent = sender.send_request(request);
     let connection = poll_fn(|context| {
         if encrypted {
             Pin::new(&mut connection).poll(context)
         } else {
-            // Without TLS there is nothing to say before it is closed, which follows at once.
+            // Without TLS no shutdown is needed, because the socket is closed right afterwards.
             connection.poll_without_shutdown(context)
         }
     });
-    drive(connection, answer(sent, reading, trace)).await
+    drive(connection, answer(sent, options, trace)).await
 }
 
 /// The tasks that HTTP/2 needs. They end with the check, whatever the server does.
@@ -191,8 +190,8 @@ impl Drop for Tasks {
     }
 }
 
-/// Polls the connection beside the exchange on it. The exchange learns of a broken connection by
-/// itself, but not always of the reason that an HTTP/2 server gave.
+/// Polls the connection concurrently with the exchange. The exchange detects a broken connection
+/// itself, but does not always get the HTTP/2 error code.
 async fn drive<T>(
     connection: impl Future<Output = hyper::Result<()>>,
     exchange: impl Future<Output = Result<T, Broken>>,
@@ -214,24 +213,24 @@ async fn drive<T>(
 
 async fn answer(
     sent: impl Future<Output = hyper::Result<Response<Incoming>>>,
-    reading: &Reading<'_>,
+    options: &Reading<'_>,
     trace: &mut Trace,
 ) -> Result<Page, Broken> {
     let response = sent.await.map_err(|error| broken(&error, trace))?;
     trace.leave();
     let (parts, mut incoming) = response.into_parts();
     trace.status = Some(parts.status.as_u16());
-    let wanted = (reading.wanted)(parts.status, &parts.headers);
-    let (body, truncated) = if wanted == Wanted::Nothing {
-        // The time counts as latency: a body without a length may end as late as it likes.
+    let body_mode = (options.wanted)(parts.status, &parts.headers);
+    let (body, truncated) = if body_mode == Wanted::Nothing {
+        // This counts as latency, so do not wait for a body of unknown length.
         let size = incoming.size_hint().exact();
         if size.is_some_and(|size| size <= UNNEEDED_MAX as u64) {
-            reading.finish(&mut incoming).await;
+            options.finish(&mut incoming).await;
         }
         (Bytes::new(), false)
     } else {
         trace.enter(Phase::Transfer);
-        let read = reading.read(&mut incoming, &parts.headers, wanted).await;
+        let read = options.read(&mut incoming, &parts.headers, body_mode).await;
         let read = read.map_err(|error| error.into_broken(trace))?;
         trace.leave();
         read
@@ -276,14 +275,14 @@ impl BodyError {
 }
 
 impl Reading<'_> {
-    /// Reads as much of a body as is wanted; `true` when there was more.
+    /// Reads the required part of a body. Also returns whether it is truncated.
     async fn read(
         &self,
         incoming: &mut Incoming,
         headers: &HeaderMap,
-        wanted: Wanted,
+        body_mode: Wanted,
     ) -> Result<(Bytes, bool), BodyError> {
-        let max = match wanted {
+        let max = match body_mode {
             Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => UNNEEDED_MAX,
             Wanted::End | Wanted::Keywords | Wanted::Whole => BODY_MAX,
         };
@@ -291,8 +290,8 @@ impl Reading<'_> {
         let mut body = match Body::new(headers, max) {
             Ok(body) => body,
             Err(unknown) => {
-                let is_judged = matches!(wanted, Wanted::Keywords | Wanted::Whole);
-                if is_judged && !incoming.is_end_stream() {
+                let is_evaluated = matches!(body_mode, Wanted::Keywords | Wanted::Whole);
+                if is_evaluated && !incoming.is_end_stream() {
                     self.finish(incoming).await;
                     return Err(BodyError::Unknown(unknown));
                 }
@@ -300,7 +299,7 @@ impl Reading<'_> {
                 Body::identity(max)
             }
         };
-        let whole = match wanted {
+        let is_complete = match body_mode {
             Wanted::End | Wanted::Whole => {
                 fill(&mut body, incoming).await?;
                 true
@@ -309,8 +308,9 @@ impl Reading<'_> {
             Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => {
                 let filled = lazy_timeout_at(self.finished_by(), fill(&mut body, incoming)).await;
                 match filled {
-                    // What nobody asked for need not be readable, only whole.
-                    Some(Err(error @ BodyError::Exchange(_))) if wanted == Wanted::Soundness => {
+                    // Without assertions on the body, only transfer errors count, not decoding
+                    // errors.
+                    Some(Err(error @ BodyError::Exchange(_))) if body_mode == Wanted::Soundness => {
                         return Err(error);
                     }
                     Some(filled) => filled.is_ok(),
@@ -318,12 +318,12 @@ impl Reading<'_> {
                 }
             }
         };
-        let truncated = body.is_truncated() || !whole;
+        let truncated = body.is_truncated() || !is_complete;
         let body = body.into_bytes();
         Ok((if readable { body } else { Bytes::new() }, truncated))
     }
 
-    /// Reads until all keywords are there; `true` when the body ended before.
+    /// Reads until all keywords are found. Returns `true` if the body ended first.
     async fn search(
         &self,
         body: &mut Body,
@@ -338,7 +338,7 @@ impl Reading<'_> {
             } else if let Ok(next) = timeout_at(search_at, next(body, incoming)).await {
                 next?
             } else {
-                // Nothing more has come for now.
+                // No more data is available yet.
                 if (self.has_keywords)(headers, body.bytes()) {
                     self.finish(incoming).await;
                     return Ok(false);
@@ -353,7 +353,7 @@ impl Reading<'_> {
         }
     }
 
-    /// Reads the rest of a small body, so that the connection ends in order.
+    /// Discards the rest of a small body, so that the connection closes cleanly.
     async fn finish(&self, incoming: &mut Incoming) {
         let rest = async {
             let mut left = UNNEEDED_MAX;
@@ -367,7 +367,7 @@ impl Reading<'_> {
         lazy_timeout_at(self.finished_by(), rest).await;
     }
 
-    /// Until when a body is read that is not needed. The check is still to end by itself.
+    /// The deadline for reading an unneeded body, early enough that the check does not time out.
     fn finished_by(&self) -> Instant {
         let now = clock::by_timers();
         let left = self.deadline.saturating_duration_since(now);
@@ -375,8 +375,8 @@ impl Reading<'_> {
     }
 }
 
-/// Waits for the rest of an answer until `deadline`. Most of it comes with the head, and the
-/// connection hands it over when it is polled next: only after that is a timer worth its while.
+/// Like `timeout_at`, but polls twice before creating a timer. The body usually arrives with the
+/// headers, and is available after the next poll of the connection.
 async fn lazy_timeout_at<F: Future>(deadline: Instant, rest: F) -> Option<F::Output> {
     let mut rest = pin!(rest);
     let mut is_first = true;
@@ -395,13 +395,13 @@ async fn lazy_timeout_at<F: Future>(deadline: Instant, rest: F) -> Option<F::Out
     }
 }
 
-/// Reads a body to its end or bound.
+/// Reads a body to its end or size limit.
 async fn fill(body: &mut Body, incoming: &mut Incoming) -> Result<(), BodyError> {
     while next(body, incoming).await? {}
     Ok(())
 }
 
-/// Reads the next piece of a body; `false` at its end or bound.
+/// Reads the next chunk. Returns `false` at the end of the body or at its size limit.
 async fn next(body: &mut Body, incoming: &mut Incoming) -> Result<bool, BodyError> {
     let frame = if incoming.is_end_stream() || body.is_truncated() {
         None
@@ -418,8 +418,7 @@ async fn next(body: &mut Body, incoming: &mut Incoming) -> Result<bool, BodyErro
     Ok(true)
 }
 
-/// Whether an HTTP/2 server said that it wants HTTP/1.1: some do where they ask for a client
-/// certificate.
+/// Whether an HTTP/2 server requires HTTP/1.1, as some do to request a client certificate.
 fn wants_http1(error: &hyper::Error) -> bool {
     reason(error) == Some(h2::Reason::HTTP_1_1_REQUIRED)
 }

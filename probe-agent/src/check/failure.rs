@@ -1,8 +1,8 @@
-//! Errors of the system as outcomes: whose fault was it?
+//! Classifies I/O errors as faults of the target (down) or of the agent (inconclusive).
 //!
-//! What the agent's own machine lacks or forbids (descriptors, memory, ports, a route, leave of its
-//! firewall) says nothing about the target. A network that is unreachable is the target's only if
-//! the agent has a way out in that family of addresses.
+//! A lack of descriptors, memory, ports or routes on the agent's host, or a block by its firewall,
+//! proves nothing about the target. An unreachable network counts against the target only if the
+//! agent has a public route in that address family.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -12,7 +12,7 @@ use vigilmon_common::trace::address_text;
 
 use super::tls;
 
-/// Why a check ended before there was an answer to judge.
+/// Why a check ended without a response to evaluate.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Failure {
     pub(super) outcome: Outcome,
@@ -20,7 +20,7 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// The target's fault, or the road's.
+    /// A fault of the target or of the network path.
     pub(super) fn down(code: ReasonCode, text: impl Into<String>) -> Self {
         Self {
             outcome: Outcome::Down(Reason::new(code, text)),
@@ -28,7 +28,7 @@ impl Failure {
         }
     }
 
-    /// Ours.
+    /// A fault of the agent.
     pub(super) fn ours(code: ReasonCode, text: impl Into<String>) -> Self {
         Self {
             outcome: Outcome::Inconclusive(Reason::new(code, text)),
@@ -42,14 +42,14 @@ impl Failure {
     }
 }
 
-/// No descriptors left in this process; in the whole system. The numbers are those of Linux, the
+/// The process's and the system's file descriptor limits. The values are the same on Linux, the
 /// BSDs and macOS.
 pub(super) const EMFILE: i32 = 24;
 const ENFILE: i32 = 23;
-/// No memory left for a socket's data: Linux; the BSDs and macOS.
+/// Out of socket buffer space: the value on Linux, then on the BSDs and macOS.
 const ENOBUFS: [i32; 2] = [105, 55];
 
-/// What the agent's machine has no more of, whatever it was doing.
+/// The failure for an error that indicates resource exhaustion on the agent's host.
 pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
     match error.raw_os_error() {
         Some(EMFILE | ENFILE) => {
@@ -69,14 +69,14 @@ fn no_memory() -> Failure {
         .with_hint("add memory, or reduce the number of concurrent checks (--checks)")
 }
 
-/// What the routing table of this machine says. Passed in, so that tests ask no network.
+/// The host's routing table, injected so that tests do not depend on the network.
 pub(super) trait Routes {
-    /// Whether a packet to this address would leave.
+    /// Whether there is a route to this address.
     fn lead_to(&self, address: SocketAddr) -> bool;
 
-    /// Whether the agent reaches public addresses of this family at all.
+    /// Whether there is a route to public addresses of this family.
     fn lead_out(&self, ip: IpAddr) -> bool {
-        /// Addresses that have been public for long; nothing is sent to them.
+        /// Well-known public addresses. Nothing is sent to them.
         const V4: Ipv4Addr = Ipv4Addr::new(1, 1, 1, 1);
         const V6: Ipv6Addr = Ipv6Addr::new(0x2606, 0x4700, 0x4700, 0, 0, 0, 0, 0x1111);
         /// The discard port.
@@ -88,7 +88,7 @@ pub(super) trait Routes {
     }
 }
 
-/// Those of the system. Connecting a datagram socket asks the routing table and sends nothing.
+/// The system's routing table. Connecting a UDP socket looks up the route without sending anything.
 pub(super) struct SystemRoutes;
 
 impl Routes for SystemRoutes {
@@ -101,7 +101,7 @@ impl Routes for SystemRoutes {
     }
 }
 
-/// The outcome of a connection that could not be made.
+/// Classifies a failure to connect.
 pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Routes) -> Failure {
     use io::ErrorKind as Kind;
     if let Some(failure) = exhausted(error) {
@@ -127,7 +127,7 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
             Failure::ours(ReasonCode::AgentRoute, text)
                 .with_hint("allow the connection in the firewall or sandbox on the agent's host")
         }
-        // The kernel says the same for want of ports and for want of an address to come from.
+        // The kernel returns this both for port exhaustion and for a missing source address.
         Kind::AddrNotAvailable if routes.lead_to(address) => {
             let text = format!("the agent ran out of local ports for connections to {shown}");
             Failure::ours(ReasonCode::AgentPorts, text)
@@ -151,7 +151,7 @@ fn no_route(family: &str) -> Failure {
     Failure::ours(ReasonCode::AgentRoute, text)
 }
 
-/// The outcome of a connection that broke.
+/// Classifies an error on an established connection.
 pub(super) fn broken(error: &io::Error, doing: &str) -> Failure {
     use io::ErrorKind as Kind;
     if let Some(failure) = exhausted(error).or_else(|| tls::wants_certificate(error)) {
@@ -190,7 +190,7 @@ fn other(error: &io::Error, doing: &str) -> String {
     }
 }
 
-/// The system's own words without its numbers.
+/// The operating system's error message without the error number.
 fn plain(error: &io::Error) -> String {
     let text = error.to_string();
     match text.split_once(" (os error") {

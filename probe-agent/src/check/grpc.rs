@@ -1,4 +1,4 @@
-//! One check of a gRPC server: a call of `grpc.health.v1.Health/Check`, which must answer SERVING.
+//! gRPC checks: calls `grpc.health.v1.Health/Check`, which must return SERVING.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -27,17 +27,17 @@ use super::failure::Failure;
 use super::protocol::{self, Protocol};
 use super::trace::{Phase, Trace};
 
-/// Longest answer that is read, in bytes; one of this protocol has seven.
+/// The maximum response size in bytes. A normal health response has seven.
 const ANSWER_MAX: usize = 1024 * 1024;
 /// The limit for the connection, which also carries headers and frames.
 const READ_LIMIT: usize = 4 * ANSWER_MAX;
-/// How large its headers may be, in bytes.
+/// The maximum size of the response headers, in bytes.
 const HEADERS_MAX: u32 = 64 * 1024;
-/// What precedes a message: whether it is compressed, and its length (gRPC over HTTP/2, "Length-Prefixed-Message").
+/// The size of a message's compression flag and length (gRPC over HTTP/2,
+/// "Length-Prefixed-Message").
 const PREFIX: usize = 5;
-/// How long the end of the connection may take.
 const CLOSE_TIME: Duration = Duration::from_millis(250);
-/// Longest text of a server that a reason repeats, in characters.
+/// The maximum length of quoted server text, in characters.
 const SHOWN_MAX: usize = 200;
 
 impl Exchange for GrpcSpec {
@@ -62,12 +62,12 @@ impl Exchange for GrpcSpec {
         let mut builder = http2::Builder::new(tasks.executor());
         builder.max_header_list_size(HEADERS_MAX);
         let stream = TokioIo::new(session.stream());
-        let shaken = builder.handshake(stream).await;
-        let (mut sender, connection) = shaken.map_err(|error| broken(&error, self, session))?;
+        let handshake = builder.handshake(stream).await;
+        let (mut sender, connection) = handshake.map_err(|error| broken(&error, self, session))?;
         let mut connection = pin!(connection);
         let request = request(self, &session.checker.user_agent)?;
-        let (answered, is_over) = {
-            let mut answer = pin!(async {
+        let (result, is_closed) = {
+            let mut call = pin!(async {
                 let sent = sender.send_request(request).await;
                 let response = sent.map_err(|error| broken(&error, self, session))?;
                 // The first byte is that of the response, not of the server's settings.
@@ -79,21 +79,21 @@ impl Exchange for GrpcSpec {
             });
             tokio::select! {
                 biased;
-                answered = &mut answer => (answered, false),
+                result = &mut call => (result, false),
                 // The request fails by itself when the connection ends.
-                _ = &mut connection => (answer.await, true),
+                _ = &mut connection => (call.await, true),
             }
         };
         session.stop_latency();
-        // Without a sender the connection sends GOAWAY; a server would log one that is cut off.
+        // Dropping the sender triggers GOAWAY. Servers log connections that end without it.
         drop(sender);
-        if !is_over {
+        if !is_closed {
             let left = session
                 .deadline
                 .saturating_duration_since(clock::by_timers());
             let _ = timeout(CLOSE_TIME.min(left / 2), connection).await;
         }
-        answered
+        result
     }
 }
 
@@ -140,7 +140,7 @@ fn request(spec: &GrpcSpec, user_agent: &str) -> Result<Request<Full<Bytes>>, Fa
     })
 }
 
-/// Reads the answer and judges it.
+/// Reads and evaluates the response.
 async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> Result<(), Failure> {
     let (head, body) = response.into_parts();
     let kind = head.headers.get(CONTENT_TYPE).map(|kind| kind.as_bytes());
@@ -151,13 +151,13 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     let body = Limited::new(body, ANSWER_MAX).collect().await;
     let body = body.map_err(|error| match error.downcast_ref::<hyper::Error>() {
         Some(error) => exchange_error::describe(error, trace),
-        // The only other one.
+        // The only other error is the size limit.
         None => {
             let size = ANSWER_MAX / 1024;
             malformed(&format!("larger than {size} KiB"))
         }
     })?;
-    // An answer without a message has its status in the head.
+    // A trailers-only response has its status in the headers.
     let trailers = body.trailers().unwrap_or(&head.headers);
     let Some(status) = status(trailers) else {
         return Err(malformed("ended without a status"));
@@ -229,7 +229,7 @@ fn not_grpc(status: StatusCode) -> Failure {
     Failure::down(ReasonCode::HttpProtocol, text.trim_end()).with_hint(hint)
 }
 
-/// The server answered with an error.
+/// The failure for a gRPC error status.
 fn refused(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
     let down =
         |text: String, hint: &str| Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint);
@@ -259,8 +259,8 @@ fn refused(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
     }
 }
 
-fn malformed(why: &str) -> Failure {
-    let text = format!("invalid gRPC response: {why}");
+fn malformed(detail: &str) -> Failure {
+    let text = format!("invalid gRPC response: {detail}");
     Failure::down(ReasonCode::HttpProtocol, text)
 }
 

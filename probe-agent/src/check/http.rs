@@ -1,4 +1,4 @@
-//! One HTTP check: from the first connection to the judgement, redirects included.
+//! HTTP checks: sends the request, follows redirects and evaluates the final response.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -25,13 +25,13 @@ use super::trace::Trace;
 use super::{Checker, connect, pause, proxy, request, status_hint, text};
 use crate::probe::Checked;
 
-/// Bodies up to this are judged in place; larger ones might hold up other checks.
+/// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
 const JUDGED_IN_PLACE: usize = 64 * 1024;
 
 /// Selects how much of a response body is read.
 type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> Wanted;
 
-/// Makes one check.
+/// Runs one check.
 pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration) -> Checked {
     let deadline = clock::by_timers() + timeout;
     check_until(checker, spec, SentSecrets::of(spec), deadline, timeout).await
@@ -69,7 +69,7 @@ async fn check_until(
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
     let took = watch.elapsed();
     let mut checked = match trace.conclude(ran, timeout) {
-        Ok((page, hop)) => trace.explained(judged(spec, &hop, page, took, &trace).await),
+        Ok((response, hop)) => trace.explained(judged(spec, &hop, response, took, &trace).await),
         Err(checked) => *checked,
     };
     redirect::name_hop(&mut checked.outcome, &trace.redirects);
@@ -89,7 +89,7 @@ pub(super) async fn fetch(
     trace.secrets = secrets;
     let walk = Box::pin(walk(checker, request, whole_body, deadline, &mut trace));
     let ran = pause::until(deadline, checker.bounds.late, walk).await;
-    trace.conclude(ran, timeout).map(|(page, _)| page)
+    trace.conclude(ran, timeout).map(|(response, _)| response)
 }
 
 /// DNS and TLS errors name the host, which comes from the response if a redirect changed it.
@@ -122,8 +122,8 @@ async fn walk(
     let mut hop = Hop::first(spec);
     let mut cookies = Cookies::default();
     loop {
-        let page = match ask(checker, spec, body, &hop, &cookies, deadline, trace).await {
-            // Once: from now on nothing else is offered.
+        let response = match ask(checker, spec, body, &hop, &cookies, deadline, trace).await {
+            // Retry once, offering only HTTP/1.1 from now on.
             Err(Broken::WantsHttp1) if !trace.http1_only => {
                 trace.http1_only = true;
                 continue;
@@ -135,21 +135,21 @@ async fn walk(
             Err(Broken::Failed(failure)) => {
                 return Err(mask_host(failure, spec, &hop, &trace.secrets));
             }
-            Ok(page) => page,
+            Ok(response) => response,
         };
-        let location = location(&page.headers);
+        let location = location(&response.headers);
         let next = match spec.follow_redirects {
             0 => None,
-            _ => hop.after(page.status.as_u16(), location, spec, &trace.secrets)?,
+            _ => hop.after(response.status.as_u16(), location, spec, &trace.secrets)?,
         };
         let Some(next) = next else {
-            return Ok((page, hop));
+            return Ok((response, hop));
         };
         if trace.redirects.len() >= spec.follow_redirects as usize {
             let next = next.shown(location.unwrap_or_default(), &trace.secrets);
             return Err(redirect::too_many(&trace.redirects, &next));
         }
-        cookies.take(&hop.url, &page.headers, SystemClock::shared().now());
+        cookies.take(&hop.url, &response.headers, SystemClock::shared().now());
         for (name, value) in cookies.pairs() {
             let [name, value] = [name, value].map(String::from_utf8_lossy);
             trace.secrets.add_parameter(&name, &value);
@@ -159,7 +159,7 @@ async fn walk(
     }
 }
 
-/// One hop: a connection, a request, an answer.
+/// Connects, sends the request of one hop, and reads the response.
 async fn ask(
     checker: &Checker,
     spec: &HttpSpec,
@@ -178,7 +178,7 @@ async fn ask(
         }
         None => connect::to_origin(&hop.url, spec, checker, deadline, trace).await?,
     };
-    let reading = Reading {
+    let options = Reading {
         wanted: &|status, headers| body(spec, hop, status, headers),
         has_keywords: &|headers, body| {
             let text = text::of(headers, body);
@@ -188,7 +188,7 @@ async fn ask(
         unneeded: checker.bounds.unneeded,
     };
     if hop.url.scheme() != "https" {
-        return plain(checker, spec, hop, cookies, stream, &reading, trace).await;
+        return plain(checker, spec, hop, cookies, stream, &options, trace).await;
     }
     let host = hop.url.host_str().unwrap_or_default();
     // By host, not by origin: a redirect from http to https must keep the client certificate.
@@ -211,7 +211,7 @@ async fn ask(
         _ => Version::HTTP_11,
     };
     let request = request::build(spec, hop, cookies, version, &checker.user_agent)?;
-    exchange::run(stream, true, request, &reading, trace).await
+    exchange::run(stream, true, request, &options, trace).await
 }
 
 async fn plain(
@@ -220,11 +220,11 @@ async fn plain(
     hop: &Hop,
     cookies: &Cookies,
     stream: TcpStream,
-    reading: &Reading<'_>,
+    options: &Reading<'_>,
     trace: &mut Trace,
 ) -> Result<Page, Broken> {
     if hop.with_body {
-        // The body may leave as a packet of its own; it is not to wait for an acknowledgement.
+        // The body may be a separate packet, which Nagle's algorithm would delay.
         let _ = stream.set_nodelay(true);
     }
     let mut request = request::build(spec, hop, cookies, Version::HTTP_11, &checker.user_agent)?;
@@ -232,7 +232,7 @@ async fn plain(
     if let Some(proxy) = proxy {
         request::address_to_proxy(&mut request, &hop.url, proxy)?;
     }
-    let response = exchange::run(stream, false, request, reading, trace).await;
+    let response = exchange::run(stream, false, request, options, trace).await;
     match proxy.and_then(|proxy| proxy::fault(proxy, &response)) {
         Some(failure) => Err(failure.into()),
         None => response,
@@ -245,9 +245,9 @@ fn forwarding_proxy<'a>(spec: &'a HttpSpec, hop: &Hop) -> Option<&'a CheckProxy>
     proxy.filter(|proxy| proxy::forwards(proxy, &hop.url))
 }
 
-/// How much of an answer's body it takes.
+/// How much of the response body the assertions need.
 fn wanted(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> Wanted {
-    // The body of an answer that leads elsewhere is of no use, and some have none.
+    // Skip the body of a followed redirect, and of responses that cannot have one.
     let empty = hop.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
     let redirects = redirect::is_one(status.as_u16()) && location(headers).is_some();
     if empty || (redirects && spec.follow_redirects > 0) {
@@ -277,7 +277,7 @@ fn whole_body(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMa
     }
 }
 
-/// Where an answer leads; an empty `Location` leads nowhere, as for browsers.
+/// The redirect target. An empty `Location` is ignored, as in browsers.
 fn location(headers: &HeaderMap) -> Option<&[u8]> {
     let mut locations = headers.get_all(header::LOCATION).iter();
     locations
@@ -285,7 +285,7 @@ fn location(headers: &HeaderMap) -> Option<&[u8]> {
         .map(|location| location.as_bytes())
 }
 
-/// The headers of an answer for the judgement, if it looks at them.
+/// The response headers, if any assertion needs them.
 fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str, &'a [u8])> {
     if spec.expect_headers.is_empty() {
         return Vec::new();
@@ -295,19 +295,19 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
         .collect()
 }
 
-async fn judged(spec: &HttpSpec, hop: &Hop, page: Page, took: Duration, trace: &Trace) -> Checked {
-    let status_hint = match spec.expect_status.contains(page.status.as_u16()) {
+async fn judged(spec: &HttpSpec, hop: &Hop, response: Page, took: Duration, trace: &Trace) -> Checked {
+    let status_hint = match spec.expect_status.contains(response.status.as_u16()) {
         true => None,
-        false => status_hint::of(spec, hop, &page, &trace.secrets),
+        false => status_hint::of(spec, hop, &response, &trace.secrets),
     };
-    let (verdict, excerpt) = if spec.reads_body() && page.body.len() > JUDGED_IN_PLACE {
+    let (verdict, excerpt) = if spec.reads_body() && response.body.len() > JUDGED_IN_PLACE {
         let (spec, secrets) = (spec.clone(), trace.secrets.clone());
-        let judging = tokio::task::spawn_blocking(move || judge(&spec, &page, took, &secrets));
-        judging
+        let evaluation = tokio::task::spawn_blocking(move || judge(&spec, &response, took, &secrets));
+        evaluation
             .await
             .unwrap_or_else(|_| (not_judged(), String::new()))
     } else {
-        judge(spec, &page, took, &trace.secrets)
+        judge(spec, &response, took, &trace.secrets)
     };
     let observation = match verdict.outcome {
         Outcome::Up => None,
@@ -329,31 +329,31 @@ async fn judged(spec: &HttpSpec, hop: &Hop, page: Page, took: Duration, trace: &
     }
 }
 
-/// The judgement, and of a failed answer what its body says.
-fn judge(spec: &HttpSpec, page: &Page, took: Duration, secrets: &SentSecrets) -> (Verdict, String) {
+/// Evaluates the assertions. Also returns a body excerpt if the outcome is down.
+fn judge(spec: &HttpSpec, response: &Page, took: Duration, secrets: &SentSecrets) -> (Verdict, String) {
     let body = if spec.reads_body() {
-        text::of(&page.headers, &page.body)
+        text::of(&response.headers, &response.body)
     } else {
         "".into()
     };
     let answer = Answer {
-        status: page.status.as_u16(),
-        phrase: page.status.canonical_reason().unwrap_or_default(),
-        headers: &expected_headers(spec, &page.headers),
+        status: response.status.as_u16(),
+        phrase: response.status.canonical_reason().unwrap_or_default(),
+        headers: &expected_headers(spec, &response.headers),
         body: body.as_bytes(),
-        truncated: page.truncated,
+        truncated: response.truncated,
         took,
     };
     let verdict = assertion::judge_masked(spec, &answer, secrets);
     let excerpt = if verdict.outcome.is_down() {
-        text::excerpt(&page.headers, &page.body, page.truncated, secrets)
+        text::excerpt(&response.headers, &response.body, response.truncated, secrets)
     } else {
         String::new()
     };
     (verdict, excerpt)
 }
 
-/// The judgement ended by a panic: a fault of ours.
+/// The inconclusive verdict for an evaluation that panicked.
 fn not_judged() -> Verdict {
     let reason = Reason::new(
         ReasonCode::AgentCapability,

@@ -1,44 +1,45 @@
-//! Checks: asks a target what its monitor asks, and says what was seen and whose fault it was.
+//! Runs a single check against a target, and attributes failures to the target or the agent.
 //!
-//! One check opens one connection of its own: resolve, connect, handshake, request, answer. Each
-//! phase is timed by itself, and a failure names its phase. What is *our* fault (no descriptors,
-//! no route, no resolver) is inconclusive and never held against the target. The address policy
-//! is enforced on every resolved address of every hop.
+//! Each check opens a new connection. Its phases (DNS, connect, TLS, first byte, transfer) are
+//! timed separately, and a failure records its phase. Faults of the agent, such as a lack of
+//! descriptors, routes or resolvers, are inconclusive and never count against the target. The
+//! address policy is enforced on every resolved address of every hop.
 //!
-//! | module      | what it does                                                    |
-//! |-------------|-----------------------------------------------------------------|
-//! | [`http`]    | one HTTP check: hops, timeout, judgement                        |
-//! | [`oauth`]   | OAuth2 access tokens for HTTP and WebSocket checks              |
-//! | [`driver`]  | connection, deadline and result for the protocols below         |
-//! | [`tcp`]     | one check of a port, with or without TLS                        |
-//! | [`udp`]     | a datagram and its reply                                        |
-//! | [`ssh`]     | an exchange of SSH identification strings                       |
-//! | [`mail`]    | an SMTP, IMAP or POP3 session                                   |
-//! | [`websocket`] | a WebSocket upgrade and its messages                          |
-//! | [`mqtt`]    | an MQTT login and subscription                                  |
-//! | [`ping`]    | echo requests to a host, and their loss                         |
-//! | [`dns`]     | one question to one name server                                 |
-//! | [`domain`]  | a cached RDAP lookup of a domain registration                   |
-//! | [`grpc`]    | one question by gRPC's health checking protocol                 |
-//! | [`sql`]     | a login and a query on PostgreSQL or MySQL                      |
-//! | [`redis`]   | a login and a `PING` on Redis                                   |
-//! | [`resolve`] | names to addresses; a dead resolver told from a missing name    |
-//! | [`connect`] | addresses to a connection, within the policy                    |
-//! | [`proxy`]   | connections through an HTTP or SOCKS5 proxy                     |
-//! | [`tls`]     | the handshake, with the certificate recorded whatever it is     |
-//! | [`request`] | what is sent                                                    |
-//! | [`exchange`]| one request and its answer on a connection                      |
-//! | [`http1`]   | lenient reading of HTTP/1 responses                             |
-//! | [`exchange_error`] | reasons for failed exchanges                             |
-//! | [`protocol`]| which protocol a server's first bytes belong to                 |
-//! | [`status_hint`] | hints for unexpected statuses                               |
-//! | [`body`]    | a body as it comes: decoded and bounded                         |
-//! | [`text`]    | what a body says, whatever its charset                          |
-//! | [`redirect`]| where a hop leads                                               |
-//! | [`cookies`] | what answers set for later hops                                 |
-//! | [`references`] | whether silence is the target's, or the agent is blind       |
-//! | [`pause`]   | whether this process stood still meanwhile                      |
-//! | [`failure`] | errors of the system as outcomes                                |
+//! # Modules
+//! | Module | Responsibility |
+//! |---|---|
+//! | [`http`] | HTTP checks: redirects, timeout and evaluation |
+//! | [`oauth`] | OAuth2 access tokens for HTTP and WebSocket checks |
+//! | [`driver`] | Connection, deadline and result for the protocols below |
+//! | [`tcp`] | Port checks, with or without TLS |
+//! | [`udp`] | A datagram and its reply |
+//! | [`ssh`] | An exchange of SSH identification strings |
+//! | [`mail`] | An SMTP, IMAP or POP3 session |
+//! | [`websocket`] | A WebSocket upgrade and its messages |
+//! | [`mqtt`] | An MQTT login and subscription |
+//! | [`ping`] | ICMP echo requests and packet loss |
+//! | [`dns`] | A query to one name server |
+//! | [`domain`] | A cached RDAP lookup of a domain registration |
+//! | [`grpc`] | The gRPC health checking protocol |
+//! | [`sql`] | A login and a query on PostgreSQL or MySQL |
+//! | [`redis`] | A login and a `PING` on Redis |
+//! | [`resolve`] | Name resolution, and detection of an unresponsive resolver |
+//! | [`connect`] | Connecting to the addresses that the policy allows |
+//! | [`proxy`] | Connections through an HTTP or SOCKS5 proxy |
+//! | [`tls`] | The TLS handshake, which records even invalid certificates |
+//! | [`request`] | Building HTTP requests |
+//! | [`exchange`] | One HTTP request and its response on a connection |
+//! | [`http1`] | Lenient parsing of HTTP/1 responses |
+//! | [`exchange_error`] | Reasons for failed exchanges |
+//! | [`protocol`] | Protocol detection from a server's first bytes |
+//! | [`status_hint`] | Hints for unexpected statuses |
+//! | [`body`] | Body decompression and size limits |
+//! | [`text`] | Charset decoding and Unicode normalization |
+//! | [`redirect`] | Redirect rules |
+//! | [`cookies`] | Cookies across redirects |
+//! | [`references`] | Reference targets, which detect the agent's own loss of connectivity |
+//! | [`pause`] | Detection of process stalls during a check |
+//! | [`failure`] | Classification of I/O errors |
 
 mod body;
 mod connect;
@@ -92,14 +93,14 @@ use self::resolve::Resolver;
 use self::tls::Tls;
 use crate::probe::{Checked, Probe};
 
-/// What a [`Checker`] is made of.
+/// The configuration of a [`Checker`].
 #[derive(Debug)]
 pub struct Options {
-    /// The region that the agent votes for; targets read it in the user agent.
+    /// The agent's region, which is included in the `User-Agent` header.
     pub region: Region,
     /// Which addresses may be reached.
     pub addresses: AddressPolicy,
-    /// Authorities trusted beside those of the system.
+    /// CAs to trust in addition to the system's.
     pub extra_roots: Vec<CertificateDer<'static>>,
 }
 
@@ -116,13 +117,13 @@ pub struct Checker {
     bounds: Bounds,
 }
 
-/// Bounds in time that a busy machine may break without a fault of the target. Tests of other
-/// things have longer ones.
+/// Time limits that a busy machine can exceed through no fault of the target. Unrelated tests raise
+/// them.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
-    /// How late a timer may fire before this process counts as having stood still.
+    /// How late a timer may fire before the process counts as stalled.
     late: Duration,
-    /// How long a body is read that nothing is demanded of.
+    /// The time limit for reading a body that no assertion needs.
     unneeded: Duration,
 }
 
@@ -135,14 +136,14 @@ impl Default for Bounds {
     }
 }
 
-/// Why checks cannot be made at all.
+/// The checker cannot be initialized.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot set up TLS for checks: {0}")]
 pub struct CheckerError(#[from] rustls::Error);
 
 impl Checker {
-    /// Reads the system's authorities and resolver configuration, and opens sockets for pings. To be called
-    /// within the runtime that the checks run on.
+    /// Loads the system's CAs and resolver configuration, and opens the ICMP sockets. Call this on
+    /// the runtime that runs the checks.
     ///
     /// # Errors
     /// TLS cannot be set up.
@@ -199,7 +200,7 @@ impl Probe for Checker {
 
     fn capabilities(&self) -> Vec<&'static str> {
         let mut capabilities = CAPABILITIES.to_vec();
-        capabilities.retain(|word| *word != CAPABILITY || self.pings.are_open());
+        capabilities.retain(|capability| *capability != CAPABILITY || self.pings.are_open());
         capabilities
     }
 }

@@ -1,9 +1,9 @@
-//! Notices that this process stood still while it made a check: its machine was suspended, moved
-//! or overloaded, or somebody stopped it.
+//! Detects that the process stalled during a check, because it was stopped or its host was
+//! suspended, migrated or overloaded.
 //!
-//! Meanwhile deadlines pass and servers hang up, neither of which is the target's fault. The sign
-//! is a timer that fires late. One that fires at the deadline alone would miss a pause before it,
-//! so a check that takes long has a timer every [`TICK`]; most end before the first.
+//! During a stall, deadlines pass and servers disconnect through no fault of the target. A stall
+//! shows as a timer that fires late. A timer only at the deadline would miss earlier stalls, so one
+//! fires every [`TICK`]. Most checks finish before the first.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vigilmon_runtime::clock;
 
-/// How late a timer may fire. Under load it is some milliseconds; the schedule of checks allows
-/// for this much.
+/// How late a timer may fire. Load causes delays of a few milliseconds, and the check schedule
+/// tolerates this much.
 pub(super) const LATE_MAX: Duration = Duration::from_millis(250);
 /// The time between two timers of a check.
 const TICK: Duration = Duration::from_millis(250);
@@ -21,20 +21,20 @@ const TICK: Duration = Duration::from_millis(250);
 /// machine would discard every hanging check of an outage.
 const TIMEOUT_SHARE_DIVISOR: u32 = 5;
 
-/// How a future fared.
+/// The result of running a future with a deadline.
 #[derive(Debug)]
 pub(super) struct Ran<T> {
-    /// What it returned; `None` when the deadline passed.
+    /// The future's output, or `None` if the deadline passed.
     pub(super) done: Option<T>,
-    /// How long this process stood still meanwhile, if it did.
+    /// The total time that the process stalled, if significant.
     pub(super) paused: Option<Duration>,
 }
 
-/// Runs a future until it is done or the deadline has passed. A timer that fires more than `late`
-/// after its time shows a pause.
+/// Runs a future until it completes or the deadline passes. A timer that is more than
+/// `stall_threshold` late counts as a stall.
 pub(super) async fn until<F: Future + ?Sized>(
     deadline: Instant,
-    late: Duration,
+    stall_threshold: Duration,
     mut future: Pin<Box<F>>,
 ) -> Ran<F::Output> {
     let timeout = deadline.saturating_duration_since(clock::by_timers());
@@ -43,7 +43,7 @@ pub(super) async fn until<F: Future + ?Sized>(
         let due = deadline.min(clock::by_timers() + TICK);
         let done = tokio::time::timeout_at(due, future.as_mut()).await.ok();
         let now = clock::by_timers();
-        if now > due + late {
+        if now > due + stall_threshold {
             total += now - due;
         }
         if done.is_some() || now >= deadline {

@@ -1,13 +1,11 @@
-//! One ping check: a few echo requests to one address, and the judgement of their replies.
+//! Ping checks: sends ICMP echo requests to one address and evaluates the replies.
 //!
-//! | sockets of this process                         | allowed by                                         |
-//! |-------------------------------------------------|----------------------------------------------------|
-//! | datagram sockets, which carry nothing but pings | the group range `net.ipv4.ping_group_range`        |
-//! | raw sockets, where those are refused            | the capability `CAP_NET_RAW`                       |
+//! The agent uses ICMP datagram sockets if `net.ipv4.ping_group_range` allows them, and otherwise
+//! raw sockets, which require `CAP_NET_RAW`. They are opened once at startup. An agent that can
+//! open neither does not offer ping checks, instead of reporting hosts as down.
 //!
-//! They are opened once, at the start: an agent that may open neither does not offer pings, instead of reporting hosts
-//! as down. All checks share them, so the sequence numbers are the agent's: on a datagram socket the kernel chooses the
-//! identifier, and two monitors of one host would otherwise take each other's replies.
+//! All checks share the sockets and one sequence counter. The kernel chooses the identifier of a
+//! datagram socket, so two monitors of one host could otherwise receive each other's replies.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -35,29 +33,29 @@ use crate::probe::Checked;
 
 /// The time between two packets: the shortest that `ping` allows ordinary users.
 const GAP: Duration = Duration::from_millis(200);
-/// How long a packet is waited for at least after the last one was sent, once others have come back. As for `ping`, it
-/// is longer where round trips are.
+/// The minimum wait for outstanding replies after the last packet, once any reply has arrived. As
+/// in `ping`, it grows with the round-trip time.
 const LAST_WAIT: Duration = Duration::from_secs(1);
-/// What a packet carries: as much as those of `ping`, which firewalls know.
+/// The same payload size as `ping`, which firewalls expect.
 const PAYLOAD: [u8; 56] = [0; 56];
 
 /// The sockets for pings.
 pub(super) struct Sockets {
     v4: Option<Client>,
     v6: Option<Client>,
-    /// Tells the replies of raw sockets from those to other processes.
+    /// Distinguishes this process's replies from those of others on a raw socket.
     identifier: PingIdentifier,
     next: AtomicU16,
 }
 
 impl Sockets {
-    /// Opens those that this process may open. It must run on the runtime that the checks run on.
+    /// Opens the permitted sockets. Call this on the runtime that runs the checks.
     pub(super) fn open() -> Self {
         let open = |kind| {
             let client = Client::new(&Config::builder().kind(kind).build());
-            let refused =
+            let log_error =
                 |error: &std::io::Error| debug!(?kind, %error, "cannot open an ICMP socket");
-            client.inspect_err(refused).ok()
+            client.inspect_err(log_error).ok()
         };
         let sockets = Self {
             v4: open(ICMP::V4),
@@ -73,12 +71,12 @@ impl Sockets {
         sockets
     }
 
-    /// Whether there is one at all.
+    /// Whether at least one socket is open.
     pub(super) const fn are_open(&self) -> bool {
         self.v4.is_some() || self.v6.is_some()
     }
 
-    /// Sends one packet and waits for its reply, for as long as the future lives.
+    /// Sends one packet and waits for its reply, without a timeout.
     async fn round_trip(&self, ip: IpAddr) -> Result<Duration, Failure> {
         /// Longer than any check.
         const FOREVER: Duration = Duration::from_secs(31 * 86_400);
@@ -100,7 +98,8 @@ impl Sockets {
                     let text = format!("a router reported that {ip} is unreachable");
                     Err(Failure::down(ReasonCode::TcpUnreachable, text))
                 }
-                // 65,536 packets ago, one with this number was sent there, and its check still waits for it.
+                // The sequence number wrapped around, and an earlier request with it is still
+                // pending.
                 Err(SurgeError::IdenticalRequests { .. }) => continue,
                 Err(SurgeError::IOError(error)) => {
                     let address = SocketAddr::new(ip, 0);
@@ -124,7 +123,7 @@ impl fmt::Debug for Sockets {
     }
 }
 
-/// Whether it is a reply, not the message of a router that there can be none.
+/// Whether the packet is an echo reply, as opposed to a router's error message.
 fn is_reply(packet: &IcmpPacket) -> bool {
     /// The types of echo replies (RFC 792; RFC 4443, section 4.2).
     const V4: u8 = 0;
@@ -135,15 +134,15 @@ fn is_reply(packet: &IcmpPacket) -> bool {
     }
 }
 
-/// Makes one check.
+/// Runs one check.
 pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration) -> Checked {
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    // Outside of the future, so that the replies that came count when the timeout drops it.
+    // Outside the future, so that received replies still count after a timeout.
     let mut round_trips = Vec::with_capacity(spec.packets.into());
     let pings = Box::pin(ask(checker, spec, deadline, &mut trace, &mut round_trips));
     let ran = pause::until(deadline, checker.bounds.late, pings).await;
-    let late = || match (&round_trips[..], trace.address) {
+    let on_timeout = || match (&round_trips[..], trace.address) {
         ([], None) => None,
         ([], Some(_)) => {
             let (timeout, packets) = (duration::format(timeout), counted(spec.packets, "packet"));
@@ -153,13 +152,13 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
         ([_, ..], _) => Some(Ok(())),
     };
     let ran = Ran {
-        done: ran.done.or_else(late),
+        done: ran.done.or_else(on_timeout),
         ..ran
     };
     match trace.conclude(ran, timeout) {
         Ok(()) => Checked {
             took: Some(ping::mean(&round_trips)),
-            // A round trip has none.
+            // A ping has no phases.
             phases: Phases::default(),
             ..trace.judged(spec.judge(&round_trips))
         },
@@ -167,8 +166,8 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
     }
 }
 
-/// Sends the packets and notes how long each took that came back. Of several addresses the first that replies counts:
-/// the next one, of the other family, is tried where one is silent, as for connections.
+/// Sends the packets and records the round-trip times. Multiple addresses are raced like
+/// connections, and the first to reply is used.
 async fn ask(
     checker: &Checker,
     spec: &PingSpec,
@@ -177,14 +176,14 @@ async fn ask(
     round_trips: &mut Vec<Duration>,
 ) -> Result<(), Failure> {
     let left = deadline.saturating_duration_since(clock::by_timers());
-    // All packets leave in the first half of a short check, so that the last one has time to come back.
+    // Send all packets in the first half of the timeout, to leave time for the last reply.
     let gap = GAP.min(left / 2 / u32::from(spec.packets));
     let ips = connect::addresses(spec.host.host(), &spec.options, checker, deadline, trace).await?;
     let pings = |address: SocketAddr| async move {
-        // Each address begins at a time of its own.
+        // Each address has its own start time.
         let last_sent = clock::by_timers() + gap * u32::from(spec.packets - 1);
-        let ping = move |place: u8| async move {
-            tokio::time::sleep(gap * u32::from(place)).await;
+        let ping = move |index: u8| async move {
+            tokio::time::sleep(gap * u32::from(index)).await;
             checker.pings.round_trip(address.ip()).await
         };
         let mut pings: FuturesUnordered<_> = (0..spec.packets).map(ping).collect();

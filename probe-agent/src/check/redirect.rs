@@ -1,9 +1,9 @@
-//! Where a hop leads, and what goes along.
+//! Determines the next request after an HTTP redirect.
 //!
-//! Like browsers: 303, and 301 or 302 after POST, turn into GET without a body; 307 and 308
-//! repeat the request. What identifies us (user, token, cookies, headers that look like
-//! credentials) stays at the origin that the monitor names: scheme, host and port. Cookies that
-//! answers set are [`super::cookies`].
+//! As in browsers, a 303, or a 301 or 302 after POST, becomes a GET without a body, while 307 and
+//! 308 repeat the request. Credentials (user, token, cookies and headers that look secret) are sent
+//! only to the monitor's origin: its scheme, host and port. [`super::cookies`] handles cookies set
+//! by responses.
 
 use std::fmt::Write;
 
@@ -19,7 +19,7 @@ use super::failure::Failure;
 const URL_MAX: usize = 100;
 const INVALID_LOCATION: &str = "invalid redirect location";
 
-/// Whether an answer with this status leads elsewhere, given that it says where.
+/// Whether this status is a redirect, provided that the response has a `Location`.
 pub(super) fn is_one(status: u16) -> bool {
     matches!(status, 301 | 302 | 303 | 307 | 308)
 }
@@ -75,14 +75,14 @@ fn shortened(text: &str, max: usize) -> String {
 pub(super) struct Hop {
     pub(super) url: Url,
     pub(super) method: String,
-    /// Whether the monitor's body goes along.
+    /// Whether the monitor's body is sent.
     pub(super) with_body: bool,
-    /// Whether its credentials go along.
+    /// Whether the monitor's credentials are sent.
     pub(super) with_credentials: bool,
 }
 
 impl Hop {
-    /// The request as the monitor says.
+    /// The monitor's initial request.
     pub(super) fn first(spec: &HttpSpec) -> Self {
         Self {
             url: spec.url.clone(),
@@ -92,7 +92,7 @@ impl Hop {
         }
     }
 
-    /// The hop that an answer asks for; `None` when it is no redirect.
+    /// The next hop, or `None` if the response is not a redirect.
     pub(super) fn after(
         &self,
         status: u16,
@@ -140,7 +140,7 @@ impl Hop {
         if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
             return Err(nowhere());
         }
-        // Credentials in a redirect are not the monitor's.
+        // Ignore credentials in the redirect URL.
         let _ = url.set_username("");
         let _ = url.set_password(None);
         url.set_fragment(None);
@@ -148,8 +148,8 @@ impl Hop {
     }
 }
 
-/// A location as browsers read it: bytes beyond ASCII are percent-encoded one by one, whatever
-/// charset they are in, so that the server is asked for the bytes that it named.
+/// Percent-encodes each non-ASCII byte regardless of charset, as browsers do, so that the server
+/// gets back exactly the bytes that it sent.
 fn as_ascii(location: &[u8]) -> String {
     let mut text = String::with_capacity(location.len());
     for &byte in location {

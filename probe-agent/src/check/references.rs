@@ -1,9 +1,11 @@
-//! References: servers that tell a silent target from an agent that reaches nothing.
+//! Reference targets, which distinguish an unresponsive target from a *blind* agent that has lost
+//! connectivity.
 //!
-//! A check that got no answer at all waits for a test of the references on the same [`Path`]. If none of them
-//! answers either, it is inconclusive. Only a test that starts after the failure says anything about it.
+//! A check that gets no response at all waits for a test of the references on the same [`Path`]. If
+//! none of them responds either, the check is inconclusive. Only a test that starts after the
+//! failure counts.
 //!
-//! The address policy does not apply: who names references also sets that policy.
+//! The address policy does not apply, because the same operator configures both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -27,26 +29,26 @@ use super::failure::{self, SystemRoutes};
 use super::trace::Phase;
 use crate::probe::{Checked, Probe};
 
-/// A test connects to all of them at once.
+/// Limited, because a test connects to all references concurrently.
 const REFERENCES_MAX: usize = 16;
-/// Addresses of one name that are tried.
+/// The maximum number of addresses tried per hostname.
 const ADDRESSES_MAX: usize = 4;
 /// Tests of one path start at least this far apart, however many checks fail.
 const SPACING: Duration = Duration::from_millis(250);
-/// With the spacing a check waits 2 s at most. TCP repeats a lost SYN within it.
+/// With `SPACING`, a check waits at most 2 s. This leaves time for one SYN retransmission.
 const TIMEOUT: Duration = Duration::from_millis(1750);
 const RETEST_EVERY: Duration = Duration::from_secs(5);
-/// Names are looked up ahead of need, so that a slow resolver does not pass for a cut line.
+/// Hostnames are resolved in advance, so that a slow resolver is not mistaken for a network outage.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(60);
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Reads references as operators give them; blank entries are none.
-pub fn read(given: &[Given<String>], problems: &mut Problems) -> Vec<HostPort> {
-    let given = given.iter().filter(|one| !one.value.trim().is_empty());
-    if let Some(Given { value: _, place }) = given.clone().nth(REFERENCES_MAX) {
+/// Parses the configured reference targets, ignoring blank entries.
+pub fn read(configured: &[Given<String>], problems: &mut Problems) -> Vec<HostPort> {
+    let configured = configured.iter().filter(|one| !one.value.trim().is_empty());
+    if let Some(Given { value: _, place }) = configured.clone().nth(REFERENCES_MAX) {
         let message = format!(
             "too many reference targets ({}, limit {REFERENCES_MAX})",
-            given.clone().count()
+            configured.clone().count()
         );
         problems.add(
             place.as_str(),
@@ -54,12 +56,12 @@ pub fn read(given: &[Given<String>], problems: &mut Problems) -> Vec<HostPort> {
             "use fewer; two or three are enough",
         );
     }
-    given
+    configured
         .filter_map(|one| HostPort::read(&one.place, &one.value, problems))
         .collect()
 }
 
-/// What may be broken for an agent while the rest works.
+/// A part of the agent's connectivity that can fail independently.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Path {
     Dns,
@@ -75,7 +77,7 @@ impl Path {
         }
     }
 
-    /// Those on which a check got no answer.
+    /// The paths on which a check got no response.
     fn unanswered(checked: &Checked) -> BTreeSet<Self> {
         let has_address = || {
             checked
@@ -88,7 +90,8 @@ impl Path {
             Some(ReasonCode::AgentResolver) => [Self::Dns].into(),
             Some(ReasonCode::DnsFailure) if !has_address() => [Self::Dns].into(),
             Some(ReasonCode::OauthToken) if phase == Some(Phase::Dns) => [Self::Dns].into(),
-            // Many machines never had a route of one IP version. They are blind only if the other fails too.
+            // Many hosts lack a route for one IP version. They are blind only if the other fails
+            // too.
             Some(ReasonCode::AgentRoute) => {
                 let private = checked
                     .unanswered
@@ -120,28 +123,28 @@ impl Path {
     }
 }
 
-/// What came of asking; of several the greatest counts.
+/// The result of probing references. Of several results, the greatest wins.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Reply {
-    /// No reference lies on the path, or the agent could not open a socket.
+    /// No reference is on the path, or the agent could not open a socket.
     NotAsked,
     Silent,
     Answered,
 }
 
-/// Asks side by side, until one answers.
-async fn best(asked: impl Iterator<Item = impl Future<Output = Reply>>) -> Reply {
-    let mut asked: FuturesUnordered<_> = asked.collect();
+/// Runs the probes concurrently until one gets a response.
+async fn best(probes: impl Iterator<Item = impl Future<Output = Reply>>) -> Reply {
+    let mut probes: FuturesUnordered<_> = probes.collect();
     let mut best = Reply::NotAsked;
     while best != Reply::Answered
-        && let Some(reply) = asked.next().await
+        && let Some(reply) = probes.next().await
     {
         best = best.max(reply);
     }
     best
 }
 
-/// A checker whose unanswered checks are held against references.
+/// A checker that tests the references when a check gets no response.
 #[derive(Clone)]
 pub(crate) struct WithReferences {
     checker: Arc<Checker>,
@@ -167,7 +170,7 @@ impl WithReferences {
         }
     }
 
-    /// What it does between checks. Never ends.
+    /// Runs the background lookups and retests. Never returns.
     pub(crate) async fn run(&self) {
         tokio::join!(self.look_up_names(), self.retest_while_blind());
     }
@@ -190,7 +193,7 @@ impl WithReferences {
         }
     }
 
-    /// Once targets answer again, no check causes the test that would clear the fault.
+    /// Needed because once targets respond again, no check triggers the test that clears the fault.
     async fn retest_while_blind(&self) {
         loop {
             sleep(RETEST_EVERY).await;
@@ -212,13 +215,14 @@ impl WithReferences {
         let mut silent = BTreeSet::new();
         while let Some((path, reply)) = tests.next().await {
             match reply {
-                // An agent without IPv6 is not blind towards a host that has IPv4 too.
+                // An agent without IPv6 is not blind if the host also has an IPv4 address.
                 Reply::Answered => return,
                 Reply::Silent => silent.extend([path]),
                 Reply::NotAsked => {}
             }
         }
-        // One path only, IPv4 first: the other may never have worked here, and its fault would stay.
+        // Report one path, IPv4 first. The other may never have worked, so its fault would never
+        // clear.
         if let Some(&path) = silent.first() {
             checked.outcome = Outcome::Inconclusive(path.blind());
             if self.tests().blind.insert(path) {
@@ -228,7 +232,7 @@ impl WithReferences {
         }
     }
 
-    /// Joins the test of the path that has not started yet, or plans one.
+    /// Joins the path's test if it has not started yet, or else schedules a new one.
     async fn test(&self, path: Path) -> Reply {
         let now = by_timers();
         let (start, reply) = {
@@ -246,16 +250,16 @@ impl WithReferences {
     async fn ask_all(&self, path: Path) -> Reply {
         let deadline = by_timers() + TIMEOUT;
         let on = |path| {
-            let asked: Vec<_> = self
+            let probes: Vec<_> = self
                 .references
                 .iter()
                 .map(|one| self.ask(one, path, deadline))
                 .collect();
-            best(asked.into_iter())
+            best(probes.into_iter())
         };
         match (on(path).await, path) {
-            // Private references speak for public targets only where there are no others: the router answers
-            // also when the line behind it is cut.
+            // Use private references for public targets only as a fallback, because a router
+            // responds even if its uplink is down.
             (
                 Reply::NotAsked,
                 Path::Network {
@@ -286,7 +290,7 @@ impl WithReferences {
                 .await
             {
                 Ok(ips) => ips,
-                // Nobody knows whether a name without an address is a private one.
+                // An unresolved name may or may not be private.
                 Err(_) if path.is_private() => return Reply::NotAsked,
                 Err(failure) => return reply_of(&failure.outcome),
             },
@@ -312,7 +316,7 @@ async fn connect_to(address: SocketAddr, deadline: Instant) -> Reply {
     }
 }
 
-/// A misspelt name, which does not exist, excuses nothing.
+/// A name that does not exist, such as a misspelled one, does not make the agent blind.
 fn reply_of(failed: &Outcome) -> Reply {
     use ReasonCode::{
         AgentResolver, AgentRoute, DnsFailure, TcpRefused, TcpReset, TcpUnreachable, Timeout,
@@ -333,7 +337,7 @@ impl Probe for WithReferences {
         paths.retain(|path| *path != Path::Dns || !spec.kind.has_custom_resolver());
         if !paths.is_empty() && !self.references.is_empty() {
             checked.took.get_or_insert(watch.elapsed());
-            // On the heap, so that it adds nothing to the checks that are answered.
+            // Boxed, so that it does not enlarge the futures of checks that get a response.
             Box::pin(self.excuse_if_blind(&mut checked, paths)).await;
         }
         checked

@@ -1,4 +1,4 @@
-//! What is sent.
+//! Builds the HTTP request for one hop of a check.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -16,7 +16,7 @@ use super::cookies::Cookies;
 use super::failure::Failure;
 use super::redirect::Hop;
 
-/// The request of a hop, as HTTP/1.1 or HTTP/2 wants it.
+/// Builds a hop's request in the form that its HTTP version requires.
 pub(super) fn build(
     spec: &HttpSpec,
     hop: &Hop,
@@ -84,31 +84,31 @@ fn authorize(spec: &HttpSpec, headers: &mut HeaderMap) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The monitor's headers take the place of ours; one given twice is sent twice.
+/// Adds the monitor's headers, which override the defaults. A repeated header is sent repeatedly.
 fn own_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Result<(), Failure> {
     let mut replaced: Vec<HeaderName> = Vec::new();
-    for own in &spec.headers {
-        let bound_to_origin = own.name == "host" || redact::is_secret_header(&own.name);
-        let about_body = own.name.starts_with("content-");
-        let stays = (bound_to_origin && !hop.with_credentials)
+    for custom in &spec.headers {
+        let bound_to_origin = custom.name == "host" || redact::is_secret_header(&custom.name);
+        let about_body = custom.name.starts_with("content-");
+        let is_omitted = (bound_to_origin && !hop.with_credentials)
             || (about_body && spec.body.is_some() && !hop.with_body);
-        if stays {
+        if is_omitted {
             continue;
         }
-        let name = HeaderName::from_bytes(own.name.as_bytes()).map_err(|_| unsendable("header"))?;
+        let name = HeaderName::from_bytes(custom.name.as_bytes()).map_err(|_| unsendable("header"))?;
         if !replaced.contains(&name) {
             headers.remove(&name);
             replaced.push(name.clone());
         }
-        headers.append(name, value(&own.value)?);
+        headers.append(name, value(&custom.value)?);
     }
     Ok(())
 }
 
-/// Cookies that answers set on the way join the monitor's own.
+/// Appends the cookies from earlier responses to the monitor's own.
 fn add_cookies(hop: &Hop, cookies: &Cookies, headers: &mut HeaderMap) -> Result<(), Failure> {
-    let own = headers.get(header::COOKIE).map(HeaderValue::as_bytes);
-    if let Some(all) = cookies.header(&hop.url, own) {
+    let custom = headers.get(header::COOKIE).map(HeaderValue::as_bytes);
+    if let Some(all) = cookies.header(&hop.url, custom) {
         let mut all = HeaderValue::from_bytes(&all).map_err(|_| unsendable("header"))?;
         all.set_sensitive(true);
         headers.insert(header::COOKIE, all);
@@ -123,7 +123,7 @@ fn absolute(url: &Url, host: Option<HeaderValue>) -> Result<Uri, Failure> {
     uri(&format!("{}://{host}{path}", url.scheme()))
 }
 
-/// Host and port, the port only if it is not the scheme's own.
+/// The host, and the port unless it is the scheme's default.
 fn authority(url: &Url) -> &str {
     &url[Position::BeforeHost..Position::AfterPort]
 }
@@ -144,7 +144,7 @@ fn value(text: &str) -> Result<HeaderValue, Failure> {
     HeaderValue::from_bytes(text.as_bytes()).map_err(|_| unsendable("header"))
 }
 
-/// Specifications are checked when they are made, so this says that ours was not strict enough.
+/// Specifications are validated on creation, so this failure means that validation was too lax.
 fn unsendable(what: &str) -> Failure {
     let text = format!("cannot send the request: invalid {what}");
     Failure::ours(ReasonCode::AgentCapability, text)

@@ -1,12 +1,12 @@
-//! Names to addresses.
+//! Resolves hostnames for checks.
 //!
-//! By the system's configuration: `/etc/hosts` first, then its name servers in their order with its
-//! search list ([`system`]). Nothing is cached, since a check is to see what a new visitor sees.
+//! Resolution follows the system's configuration ([`system`]): `/etc/hosts` first, then the name
+//! servers in order, with the search list. Nothing is cached, so a check sees what a new visitor
+//! sees.
 //!
-//! A name that does not exist is the target's fault, a resolver that does not answer is ours. The
-//! two look alike when the target's own name servers are silent and the resolver waits for them;
-//! so while a name takes long, the resolver is asked for the root as well. One that answers that
-//! is alive.
+//! A nonexistent name is the target's fault, and an unresponsive resolver is the agent's. A
+//! resolver that waits for the target's unresponsive name servers looks dead too. A slow lookup
+//! therefore triggers a query for the root zone, which a working resolver can answer.
 
 mod custom;
 mod public;
@@ -29,16 +29,16 @@ use self::search::Searched;
 use self::system::{Found, Names, Source, System};
 use super::failure::{self, Failure};
 
-/// How long a name may take before the resolver is asked whether it is alive.
+/// How long a lookup may take before the resolver's liveness is tested.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How long the other family of addresses is waited for once one is there (RFC 8305).
+/// How long to wait for the second address family after the first resolves (RFC 8305).
 const OTHER_FAMILY: Duration = Duration::from_millis(50);
 
 /// Resolves names as the system would, without a cache.
 #[derive(Debug)]
 pub(super) struct Resolver {
     system: System,
-    /// How long the other family of addresses is waited for once one is there.
+    /// `RESOLUTION_DELAY`, except in tests.
     other_family: Duration,
 }
 
@@ -60,12 +60,12 @@ impl Resolver {
         &self,
         host: &str,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         let name = parse_name(host)?;
         let names = self.system.names().await;
         let known = known_hosts(&names, &name, family);
-        // A hosts file often names one family of this machine, and a server may listen on the other.
+        // A hosts file often lists only one loopback family, and a server may listen on the other.
         let is_plain = |ip: &IpAddr| localhost(IpFamily::Any).contains(ip);
         if is_localhost(host) && known.iter().all(is_plain) {
             return Ok(localhost(family));
@@ -73,7 +73,7 @@ impl Resolver {
         if !known.is_empty() {
             return Ok(known);
         }
-        self.query(&names, host, &name, family, within).await
+        self.query(&names, host, &name, family, time_limit).await
     }
 
     /// Queries the DNS servers. The search list applies unless `name` is fully qualified.
@@ -83,16 +83,16 @@ impl Resolver {
         host: &str,
         name: &Name,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         if !names.has_servers() {
             return Err(no_server("DNS server"));
         }
-        let end = clock::by_timers() + within;
-        let mut watch = pin!(watch(names, within));
+        let end = clock::by_timers() + time_limit;
+        let mut watch = pin!(watch(names, time_limit));
         let mut alive = None;
         let found = tokio::time::timeout_at(end, async {
-            let mut search = pin!(self.search(names, name, family, within));
+            let mut search = pin!(self.search(names, name, family, time_limit));
             loop {
                 tokio::select! {
                     found = &mut search => return found,
@@ -108,7 +108,7 @@ impl Resolver {
             .await
             .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
         if alive.is_none() && found.as_ref().is_err_and(is_silence) {
-            // The question may be under way already; a new one would take its time again.
+            // Reuse the liveness query, which may be in progress, instead of starting over.
             alive = tokio::time::timeout_at(end, watch).await.ok();
         }
         let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
@@ -127,7 +127,7 @@ impl Resolver {
         })
     }
 
-    /// The first name server of the system that is reached by this version of IP.
+    /// The system's first name server with an address of this family.
     pub(super) async fn server(&self, family: IpFamily) -> Result<SocketAddr, Failure> {
         let names = self.system.names().await;
         let mut servers = names.addresses.iter().copied();
@@ -145,9 +145,9 @@ impl Resolver {
         names: &Names,
         name: &Name,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Found {
-        let ask = |record| names.ask(name, record, within);
+        let ask = |record| names.ask(name, record, time_limit);
         match family {
             IpFamily::V4 => ask(RecordType::A).await,
             IpFamily::V6 => ask(RecordType::AAAA).await,
@@ -179,7 +179,7 @@ fn known_hosts(names: &Names, name: &Name, family: IpFamily) -> Vec<IpAddr> {
             .filter_map(|record| record.data.ip_addr())
             .collect::<Vec<_>>()
     };
-    // Most servers for development listen on IPv4, so that goes first here.
+    // Most development servers listen on IPv4, so it comes first here.
     let (v4, v6) = (wants(family, IpFamily::V4), wants(family, IpFamily::V6));
     let mut known = if v4 { of(RecordType::A) } else { Vec::new() };
     if v6 {
@@ -188,8 +188,8 @@ fn known_hosts(names: &Names, name: &Name, family: IpFamily) -> Vec<IpAddr> {
     known
 }
 
-/// What two families say together. A name is missing only if both say so: some name servers deny
-/// a name that has no IPv6 address.
+/// Merges the AAAA and A results. A name is nonexistent only if both agree, because some name
+/// servers return NXDOMAIN for a name without an IPv6 address.
 fn both(v6: Found, v4: Found) -> Found {
     match (v6, v4) {
         (Ok(mut v6), Ok(v4)) => {
@@ -204,10 +204,9 @@ fn both(v6: Found, v4: Found) -> Found {
             }
         }
         (Err(v6), Err(v4)) => {
-            // What a name server said is a better answer than silence, and a failure a better one
-            // than a denial of half the name.
-            let takes_v6 = is_silence(&v4) || (v4.is_nx_domain() && !is_silence(&v6));
-            Err(if takes_v6 { v6 } else { v4 })
+            // Prefer any response to none, and a server failure to NXDOMAIN for only one family.
+            let prefers_v6 = is_silence(&v4) || (v4.is_nx_domain() && !is_silence(&v6));
+            Err(if prefers_v6 { v6 } else { v4 })
         }
     }
 }
@@ -247,17 +246,16 @@ async fn other_family<E>(
     }
 }
 
-/// Asks whether the resolver answers at all, once a name takes long: the root's name servers are
-/// known to every one.
-async fn watch(names: &Names, within: Duration) -> bool {
-    tokio::time::sleep(PATIENCE.min(within / 2)).await;
-    match names.ask(&Name::root(), RecordType::NS, within).await {
+/// After a delay, tests whether the resolver responds. Every resolver knows the root name servers.
+async fn watch(names: &Names, time_limit: Duration) -> bool {
+    tokio::time::sleep(PATIENCE.min(time_limit / 2)).await;
+    match names.ask(&Name::root(), RecordType::NS, time_limit).await {
         Ok(_) => true,
         Err(error) => !is_silence(&error),
     }
 }
 
-/// Whether no name server said anything.
+/// Whether no name server responded.
 fn is_silence(error: &NetError) -> bool {
     !matches!(error, NetError::Dns(_))
 }
@@ -268,7 +266,7 @@ fn no_server(what: &str) -> Failure {
         .with_hint("add one to /etc/resolv.conf on the agent's host")
 }
 
-/// What to do about a resolver that is of no use.
+/// The hint for an unusable system resolver.
 pub(super) const RESOLVER: &str = "check the DNS servers in /etc/resolv.conf on the agent's host";
 
 fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
@@ -341,7 +339,7 @@ fn is_localhost(host: &str) -> bool {
     host == "localhost" || host.ends_with(".localhost")
 }
 
-/// `localhost` is this machine, whatever the name servers say (RFC 6761).
+/// `localhost` always resolves to loopback, regardless of DNS (RFC 6761).
 fn localhost(family: IpFamily) -> Vec<IpAddr> {
     let both = [
         IpAddr::from(Ipv4Addr::LOCALHOST),

@@ -1,4 +1,4 @@
-//! Checks against real sockets: servers on loopback that answer, fail and misbehave.
+//! Tests of checks against loopback servers that respond, fail and misbehave.
 
 mod backends;
 mod body;

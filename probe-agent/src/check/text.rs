@@ -1,8 +1,8 @@
-//! What a body says: its bytes as text, in the charset that the answer names.
+//! Decodes a response body to text in its declared charset.
 //!
-//! As browsers do, a byte order mark counts before `Content-Type`, and that before what the page
-//! says of itself. Texts are compared in Unicode's composed form (NFC), in which `ö` is one
-//! character, however a page or a monitor writes it.
+//! As in browsers, a byte order mark overrides `Content-Type`, which overrides the page's own
+//! declaration. Bodies and expected text are both normalized to Unicode's composed form (NFC), so
+//! `ö` matches however it is encoded.
 
 use std::borrow::Cow;
 use std::str;
@@ -19,7 +19,7 @@ const DECLARED_WITHIN: usize = 1024;
 
 const NFC: ComposingNormalizerBorrowed<'static> = ComposingNormalizerBorrowed::new_nfc();
 
-/// The text of a body, composed. One in ASCII, or in composed UTF-8 as most are, is not copied.
+/// The body as NFC text. ASCII and normalized UTF-8 bodies are not copied.
 pub(super) fn of<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
     match decoded(headers, body) {
         Cow::Borrowed(text) => composed(text),
@@ -46,22 +46,22 @@ pub(super) fn excerpt(
     )
 }
 
-/// The monitor with the texts that it seeks composed, as those of bodies are.
+/// The specification with its expected text normalized to NFC, like bodies.
 pub(super) fn composed_spec(spec: &HttpSpec) -> Cow<'_, HttpSpec> {
     let texts = spec.contains.iter().chain(&spec.not_contains);
-    let mut sought = texts
+    let mut expected = texts
         .map(String::as_str)
         .chain(spec.matches.iter().map(Pattern::as_str))
         .chain(spec.extras().not_matches.iter().map(Pattern::as_str))
         .chain(spec.json.iter().map(JsonAssertion::as_str));
-    if sought.all(is_composed) {
+    if expected.all(is_composed) {
         return Cow::Borrowed(spec);
     }
     let mut spec = spec.clone();
     for text in spec.contains.iter_mut().chain(&mut spec.not_contains) {
         *text = composed(text).into_owned();
     }
-    // Composing only shortens, so that what was within bounds still is.
+    // A pattern or assertion that no longer parses after normalization is left unchanged.
     let compose = |pattern: &mut Pattern| {
         if let Ok(composed) = Pattern::parse(&composed(pattern.as_str())) {
             *pattern = composed;
@@ -90,11 +90,11 @@ fn composed(text: &str) -> Cow<'_, str> {
 }
 
 fn decoded<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
-    let (encoding, mark) = match Encoding::for_bom(body) {
+    let (encoding, bom_length) = match Encoding::for_bom(body) {
         Some(marked) => marked,
         None => (encoding(headers, body), 0),
     };
-    encoding.decode_without_bom_handling(&body[mark..]).0
+    encoding.decode_without_bom_handling(&body[bom_length..]).0
 }
 
 /// The charset of a body without a byte order mark.
@@ -103,8 +103,8 @@ fn encoding(headers: &HeaderMap, body: &[u8]) -> &'static Encoding {
         .get(CONTENT_TYPE)
         .and_then(|value| named(value.as_bytes(), b"charset"));
     match by_header.or_else(|| declared(body)) {
-        // Servers add a charset of their own to pages that are in UTF-8; text in a charset of
-        // single bytes is hardly ever UTF-8 by accident.
+        // Servers often label UTF-8 pages with a default charset, and single-byte text is rarely
+        // valid UTF-8 by accident.
         Some(named) if named.is_single_byte() && !is_utf8(body) => named,
         Some(named) if !named.is_single_byte() => named,
         None if !is_utf8(body) && !has_utf8(body) => WINDOWS_1252,
@@ -112,8 +112,8 @@ fn encoding(headers: &HeaderMap, body: &[u8]) -> &'static Encoding {
     }
 }
 
-/// Whether these bytes are UTF-8. The bound of a body may have cut the last character, but one
-/// alone proves nothing: `é` at the end of a page in Latin-1 looks the same.
+/// Whether the body is UTF-8. The size limit may have cut the last character, but that is accepted
+/// only alongside other multibyte characters, because a trailing Latin-1 `é` looks the same.
 fn is_utf8(body: &[u8]) -> bool {
     match str::from_utf8(body) {
         Ok(_) => true,
@@ -121,12 +121,12 @@ fn is_utf8(body: &[u8]) -> bool {
     }
 }
 
-/// Whether any character beyond ASCII is in UTF-8: a page with a broken byte is still UTF-8.
+/// Whether the body has any valid multibyte character. A page with one bad byte is still UTF-8.
 fn has_utf8(body: &[u8]) -> bool {
     body.utf8_chunks().any(|chunk| !chunk.valid().is_ascii())
 }
 
-/// The charset that a page names in `<meta charset>`, `<meta http-equiv>` or `<?xml encoding>`.
+/// The charset declared in `<meta charset>`, `<meta http-equiv>` or `<?xml encoding>`.
 fn declared(body: &[u8]) -> Option<&'static Encoding> {
     let mut rest = &body[..body.len().min(DECLARED_WITHIN)];
     while let Some(start) = rest.iter().position(|&byte| byte == b'<') {
@@ -151,14 +151,14 @@ fn declared(body: &[u8]) -> Option<&'static Encoding> {
             None
         };
         if let Some(found) = found {
-            // A page whose tags can be read as ASCII is not in UTF-16, whatever it says.
+            // A page whose tags are readable as ASCII is not UTF-16, whatever it declares.
             return Some(found.output_encoding());
         }
     }
     None
 }
 
-/// The charset behind `key=` in a header or tag, with or without quotes.
+/// The charset after `key=` in a header or tag, with or without quotes.
 fn named(text: &[u8], key: &[u8]) -> Option<&'static Encoding> {
     let mut windows = text.windows(key.len());
     let at = windows.position(|window| window.eq_ignore_ascii_case(key))?;

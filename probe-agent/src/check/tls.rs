@@ -1,8 +1,8 @@
-//! The TLS handshake, with the certificate recorded whatever it is.
+//! The TLS handshake of a check (TLS 1.2 and 1.3 only).
 //!
-//! A verifier of its own per handshake notes the server's certificate before it is judged, so
-//! that an expired or foreign one can be described. There is no session resumption: a resumed
-//! session would skip the certificate. TLS 1.2 and 1.3 only.
+//! Each handshake has its own verifier, which records the server's certificate before verifying it,
+//! so that an expired or untrusted one can be described. Session resumption is disabled, because it
+//! would skip the certificate.
 //!
 //! [`trust`] verifies certificates. A check that disables verification accepts every certificate,
 //! including those that `webpki` cannot parse.
@@ -38,7 +38,7 @@ use self::verifier::Verifier;
 use super::failure::Failure;
 use super::trace::{Phase, Trace};
 
-/// What every handshake shares.
+/// The TLS configuration shared by all checks.
 #[derive(Debug)]
 pub(super) struct Tls {
     base: ClientConfig,
@@ -46,22 +46,22 @@ pub(super) struct Tls {
     own: Cache,
 }
 
-/// Whom a handshake is made with, and what the monitor says of it.
+/// The server of a handshake, and the monitor's TLS settings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peer<'a> {
-    /// The name that its certificate must have.
+    /// The name that the certificate must cover.
     pub(super) host: &'a str,
-    /// Whether its certificate is taken as it is.
+    /// Whether certificate verification is skipped.
     pub(super) insecure: bool,
     /// Whether a trusted certificate is accepted for any hostname.
     pub(super) any_name: bool,
-    /// The certificates that the check brings along.
+    /// The monitor's CAs and client certificate.
     pub(super) own: &'a OwnCertificates,
 }
 
 impl Tls {
-    /// Trusts the system's authorities, or those of Mozilla where the system has none (an empty
-    /// container), and the given ones.
+    /// Trusts `extra_roots` and the system's CAs. Uses Mozilla's CAs if the system has none, as in
+    /// an empty container.
     pub(super) fn new(extra_roots: Vec<CertificateDer<'static>>) -> Result<Self, rustls::Error> {
         let mut provider = rustls::crypto::aws_lc_rs::default_provider();
         provider.kx_groups.push(&p521::P521);
@@ -95,7 +95,7 @@ impl Tls {
         })
     }
 
-    /// Makes the handshake, to speak HTTP.
+    /// Performs a handshake for HTTP.
     pub(super) async fn handshake(
         &self,
         stream: TcpStream,
@@ -114,8 +114,8 @@ impl Tls {
         })
     }
 
-    /// Makes the handshake, to speak one of these protocols (RFC 7301). Without any the server speaks
-    /// what it always does.
+    /// Performs a handshake that offers `protocols` with ALPN (RFC 7301). With an empty list, the
+    /// server uses its default protocol.
     pub(super) async fn handshake_for(
         &self,
         protocols: Vec<Vec<u8>>,
@@ -126,13 +126,13 @@ impl Tls {
         let own = self.own.read(peer.own, &self.trust)?;
         let host = peer.host;
         trace.enter(Phase::Tls);
-        // Literal IPv6 addresses stand in brackets in URLs, but not in certificates.
+        // IPv6 addresses are bracketed in URLs, but not in certificates.
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| {
             let text = format!("{host} is not a valid TLS server name");
             Failure::down(ReasonCode::TlsHandshake, text)
         })?;
-        // Small records follow each other here; none is to wait for an acknowledgement.
+        // Nagle's algorithm would delay the handshake's small consecutive records.
         let _ = stream.set_nodelay(true);
         let trust = own.trust.as_ref().unwrap_or(&self.trust);
         let verifier = Arc::new(Verifier::new(trust, peer.insecure, peer.any_name));

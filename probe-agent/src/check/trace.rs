@@ -1,5 +1,5 @@
-//! What a check has seen so far. It lives outside the check's future, so that it survives when
-//! the timeout drops that.
+//! Records a check's progress and builds its result. The trace lives outside the check's future, so
+//! it survives a timeout.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -22,22 +22,22 @@ use super::pause::Ran;
 use super::tls;
 use crate::probe::Checked;
 
-/// The trace of a check; of a redirected one, the last hop's.
+/// The timings and observations of a check. After a redirect, they describe the last hop.
 #[derive(Debug)]
 pub(super) struct Trace {
     phase: Phase,
     since: Stopwatch,
     pub(super) phases: Phases,
     pub(super) address: Option<SocketAddr>,
-    /// Further addresses of the host that were raced against it.
+    /// The host's other addresses, which were raced against the first.
     pub(super) raced: Vec<IpAddr>,
     pub(super) certificate: Option<CertificateDer<'static>>,
-    /// Of the certificates that were accepted, those of former hops too, the one that ends first.
+    /// The earliest expiry among the accepted certificates of all hops.
     pub(super) expiry: Option<Expiry>,
     pub(super) client_auth: Option<Arc<tls::ClientAuth>>,
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
-    /// Whether a server wanted HTTP/1.1; then nothing else is offered for the rest of the check.
+    /// Set when a server requires HTTP/1.1. The rest of the check then offers no other version.
     pub(super) http1_only: bool,
     /// Whether any byte of an HTTP/1 response has arrived. Shared with the connection.
     pub(super) has_received: Arc<AtomicBool>,
@@ -64,7 +64,7 @@ impl Trace {
         }
     }
 
-    /// The phase that was begun last.
+    /// The most recently entered phase.
     pub(super) const fn phase(&self) -> Phase {
         self.phase
     }
@@ -75,7 +75,7 @@ impl Trace {
         self.since = Stopwatch::start();
     }
 
-    /// Ends the phase that was begun last and notes how long it took.
+    /// Records the duration of the current phase.
     pub(super) fn leave(&mut self) {
         let took = Some(self.since.elapsed());
         match self.phase {
@@ -87,7 +87,7 @@ impl Trace {
         }
     }
 
-    /// Forgets the hop that led elsewhere, but not that it did.
+    /// Records a redirect, and resets the per-hop state.
     pub(super) fn hop(&mut self, to: String) {
         let mut redirects = std::mem::take(&mut self.redirects);
         redirects.push(to);
@@ -100,8 +100,9 @@ impl Trace {
         };
     }
 
-    /// What there is to judge, or how a check ended without it. While this process stood still,
-    /// neither a failure nor the time that it took is the target's.
+    /// Returns the value to evaluate, or the final result if the check failed or timed out. If the
+    /// process stalled, the result is inconclusive, because neither a failure nor the latency can
+    /// be attributed to the target.
     pub(super) fn conclude<T>(
         &self,
         ran: Ran<Result<T, Failure>>,
@@ -137,7 +138,7 @@ impl Trace {
         checked
     }
 
-    /// What is told of a check that was judged.
+    /// Builds the result of an evaluated check.
     pub(super) fn judged(&self, verdict: Verdict) -> Checked {
         let observation = match verdict.outcome {
             Outcome::Up => None,
@@ -157,7 +158,7 @@ impl Trace {
         }
     }
 
-    /// A connection that was accepted or refused is an answer.
+    /// The addresses that did not respond. Accepting or refusing a connection counts as a response.
     fn unanswered(&self, outcome: &Outcome) -> Vec<IpAddr> {
         use ReasonCode::{AgentRoute, TcpUnreachable, Timeout};
         let code = outcome.reason().map(|reason| reason.code);
@@ -184,7 +185,7 @@ impl Trace {
         };
         let text = format!("timeout after {} {doing}", duration::format(timeout));
         if self.phase == Phase::Dns {
-            // A lookup ends before the check does, unless this process is late.
+            // A lookup times out before the check does, unless this process is delayed.
             return Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text));
         }
         let reason = Reason::new(ReasonCode::Timeout, text);
@@ -218,7 +219,7 @@ impl Trace {
         })
     }
 
-    /// What the trace tells, without body and assertions.
+    /// The trace as an observation, without body excerpt and assertions.
     pub(super) fn observation(&self, hint: String) -> Observation {
         let address = self.address.map(address_text);
         Observation {

@@ -1,5 +1,5 @@
-//! The layers on each other: for each setting the flag, else the file, else the default; and what
-//! the values are.
+//! Merges the flags, the config file and the defaults, in that order of precedence, and validates
+//! each setting.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -19,17 +19,17 @@ use super::{Flags, Plan, Surroundings, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
-/// What is logged by default.
+/// The default log filter.
 const FILTER_DEFAULT: &str = "info";
 
-/// Checks everything at once; what is wrong with the file itself comes last.
+/// Validates all settings. Problems with the config file itself are listed last.
 pub(super) fn check(
     flags: &Flags,
-    around: &Surroundings,
+    env: &Surroundings,
     mut file: Settings,
 ) -> Result<Plan, Problems> {
     let mut problems = Problems::none();
-    let (token_file, variable) = (flags.token_file.as_ref(), around.token.as_deref());
+    let (token_file, variable) = (flags.token_file.as_ref(), env.token.as_deref());
     let token = token::read(token_file, variable, file.path("token_file"), &mut problems);
     let join = token.as_ref().and_then(Credential::as_join);
     let coordinators = file.texts("coordinator");
@@ -42,7 +42,7 @@ pub(super) fn check(
         (None, Some(bound)) => Some(bound.clone()),
         // The token may contain a name, so an unusable hostname is not a problem yet.
         (None, None) if token.is_none() => None,
-        (given, bound) => check_name(given, bound, around, &mut problems),
+        (setting, bound) => check_name(setting, bound, env, &mut problems),
     };
     let ca = file.path_under("--ca-file", &flags.ca_file, "ca_file");
     let ca = ca.and_then(|path| check_ca(path, &mut problems));
@@ -58,7 +58,7 @@ pub(super) fn check(
     let checks = by_flag.map(|text| Given::flag("--checks", text)).or(checks);
     let limits = check_checks(checks, &mut problems);
     let metrics = file.text_under("--metrics", &flags.metrics, "metrics.listen");
-    let metrics = metrics.and_then(|given| check_listen(given, &mut problems));
+    let metrics = metrics.and_then(|setting| check_listen(setting, &mut problems));
     let filter = file.text_under("--log-filter", &flags.log_filter, "log.filter");
     let log_filter = check_filter(filter, &mut problems);
     let format = file.text_under("--log-format", &flags.log_format, "log.format");
@@ -94,7 +94,7 @@ pub(super) fn check(
     };
     problems.or(Plan {
         options,
-        data: data.or_else(|| around.state_directory.clone()),
+        data: data.or_else(|| env.state_directory.clone()),
         metrics,
         log_filter,
         log_format,
@@ -103,11 +103,11 @@ pub(super) fn check(
 
 /// Without a usable token, it is unknown whether the coordinator and the region must be set.
 fn check_coordinators(
-    given: &[Given<String>],
+    setting: &[Given<String>],
     token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Coordinators> {
-    if given.is_empty()
+    if setting.is_empty()
         && let Credential::Join(join) = token?
     {
         let parsed = Coordinators::parse(join.addresses());
@@ -122,25 +122,25 @@ fn check_coordinators(
         };
         problems.add(place, error.to_string(), remedy);
     };
-    if given.is_empty() {
+    if setting.is_empty() {
         refuse("--coordinator", &InvalidCoordinator::None);
     }
-    for Given { value, place } in given {
+    for Given { value, place } in setting {
         if let Err(error) = Coordinators::parse(&[value]) {
             refuse(place, &error);
         }
     }
-    let texts: Vec<&str> = given.iter().map(|given| given.value.as_str()).collect();
+    let texts: Vec<&str> = setting.iter().map(|setting| setting.value.as_str()).collect();
     Coordinators::parse(&texts).ok()
 }
 
 fn check_region(
-    given: Option<Given<String>>,
+    setting: Option<Given<String>>,
     token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Region> {
     let bound = token.and_then(Credential::as_join).map(JoinToken::region);
-    let Some(Given { value, place }) = given else {
+    let Some(Given { value, place }) = setting else {
         if matches!(token, Some(Credential::Agent(_))) {
             let remedy = "specify the region of the agent token, such as --region eu-west, or use \
                 a join token";
@@ -148,14 +148,14 @@ fn check_region(
         }
         return bound.cloned();
     };
-    let refused = |error: InvalidName| {
+    let report = |error: InvalidName| {
         problems.add(
             place.as_str(),
             format!("`{value}` is not a valid region"),
             error.to_string(),
         );
     };
-    let region = Region::parse(&value).map_err(refused).ok()?;
+    let region = Region::parse(&value).map_err(report).ok()?;
     if let Some(bound) = bound.filter(|bound| **bound != region) {
         problems.add(
             place,
@@ -167,16 +167,16 @@ fn check_region(
 }
 
 fn check_name(
-    given: Option<Given<String>>,
+    setting: Option<Given<String>>,
     bound: Option<&Name>,
-    around: &Surroundings,
+    env: &Surroundings,
     problems: &mut Problems,
 ) -> Option<Name> {
-    let host = around
+    let host = env
         .host_name
         .clone()
         .map(|name| Given::flag("--name", name));
-    let Some(Given { value, place }) = given.or(host) else {
+    let Some(Given { value, place }) = setting.or(host) else {
         problems.add(
             "--name",
             "cannot read the hostname",
@@ -188,14 +188,14 @@ fn check_name(
     if reject_token(&place, name, problems) {
         return None;
     }
-    let refused = |error: InvalidName| {
+    let report = |error: InvalidName| {
         problems.add(
             place.as_str(),
             format!("`{name}` is not a valid name"),
             error.to_string(),
         );
     };
-    let name = Name::parse(name).map_err(refused).ok()?;
+    let name = Name::parse(name).map_err(report).ok()?;
     if let Some(bound) = bound.filter(|bound| **bound != name) {
         problems.add(
             place,
@@ -206,8 +206,8 @@ fn check_name(
     Some(name)
 }
 
-fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
-    let Given { value: path, place } = given;
+fn check_ca(setting: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
+    let Given { value: path, place } = setting;
     let read = tls::read(&path).and_then(|pem| {
         tls::certificates(&pem, &path.display().to_string())?;
         Ok(pem)
@@ -218,9 +218,9 @@ fn check_ca(given: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
         .ok()
 }
 
-fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits {
+fn check_checks(setting: Option<Given<String>>, problems: &mut Problems) -> Limits {
     let default = capacity::standalone();
-    let Some(Given { value, place }) = given else {
+    let Some(Given { value, place }) = setting else {
         return default;
     };
     let checks = value.parse().ok();
@@ -239,18 +239,18 @@ fn check_checks(given: Option<Given<String>>, problems: &mut Problems) -> Limits
     }
 }
 
-fn check_listen(given: Given<String>, problems: &mut Problems) -> Option<SocketAddr> {
-    let address = given.value.parse().ok();
+fn check_listen(setting: Given<String>, problems: &mut Problems) -> Option<SocketAddr> {
+    let address = setting.value.parse().ok();
     if address.is_none() {
-        let message = format!("`{}` is not a valid listen address", given.value);
+        let message = format!("`{}` is not a valid listen address", setting.value);
         let remedy = "use an IP address and a port, such as 127.0.0.1:9464";
-        problems.add(given.place, message, remedy);
+        problems.add(setting.place, message, remedy);
     }
     address
 }
 
-fn check_filter(given: Option<Given<String>>, problems: &mut Problems) -> String {
-    let Some(Given { value, place }) = given else {
+fn check_filter(setting: Option<Given<String>>, problems: &mut Problems) -> String {
+    let Some(Given { value, place }) = setting else {
         return FILTER_DEFAULT.to_owned();
     };
     if let Err(error) = telemetry::check(&value) {
@@ -259,13 +259,13 @@ fn check_filter(given: Option<Given<String>>, problems: &mut Problems) -> String
     value
 }
 
-fn check_format(given: Option<Given<String>>, problems: &mut Problems) -> Format {
-    match given.as_ref().map(|given| given.value.as_str()) {
+fn check_format(setting: Option<Given<String>>, problems: &mut Problems) -> Format {
+    match setting.as_ref().map(|setting| setting.value.as_str()) {
         None | Some("text") => Format::Text,
         Some("json") => Format::Json,
         Some(other) => {
             let message = format!("unknown log format `{other}`");
-            let place = given.as_ref().map_or("", |given| given.place.as_str());
+            let place = setting.as_ref().map_or("", |setting| setting.place.as_str());
             problems.add(place, message, "use text or json");
             Format::Text
         }

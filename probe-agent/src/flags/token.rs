@@ -22,7 +22,7 @@ pub(super) fn read(
     problems: &mut Problems,
 ) -> Option<Credential> {
     let flag = flag.map(|path| Given::flag("--token-file", path.clone()));
-    let (given, source) = match (flag, variable, file) {
+    let (setting, source) = match (flag, variable, file) {
         (Some(path), _, _) | (None, None, Some(path)) => {
             let source = format!(" in {}", describe(&path.value));
             (read_file(path, problems)?, source)
@@ -41,8 +41,8 @@ pub(super) fn read(
             return None;
         }
     };
-    Credential::parse(&given.value)
-        .map_err(|error| problems.add(given.place, format!("{error}{source}"), error.remedy()))
+    Credential::parse(&setting.value)
+        .map_err(|error| problems.add(setting.place, format!("{error}{source}"), error.remedy()))
         .ok()
 }
 

@@ -1,4 +1,4 @@
-//! How an agent reaches a coordinator.
+//! Opens gRPC connections to the coordinators, directly or through a proxy.
 
 use std::io;
 use std::task::{Context, Poll};
@@ -19,36 +19,34 @@ use vigilmon_runtime::tls;
 
 use crate::options::Options;
 
-/// How long dialling takes at most: name, TCP and TLS. A coordinator that has accepted the
-/// connection may be busy with a thousand others.
+/// The total timeout for DNS, TCP and TLS. A coordinator that has accepted the connection may be
+/// busy with a thousand others.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-/// How long a coordinator may take to accept the connection. One that is back is not waited for
-/// behind an attempt that nobody will answer any more.
+/// The TCP connect timeout. It is short, so that a dead attempt does not delay reconnecting to a
+/// coordinator that has recovered.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(2);
-/// HTTP/2 pings show a dead road before the session's own silence does.
+/// HTTP/2 pings detect a dead connection before the session's own timeout does.
 const PING_EVERY: Duration = Duration::from_secs(10);
 const PONG_WITHIN: Duration = Duration::from_secs(10);
-/// Largest message either way: a snapshot part or a batch is far below.
+/// The message size limit in both directions. Snapshot parts and batches are far smaller.
 const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
-/// What to do about a certificate of an authority that is not trusted.
+/// The hint for a certificate from an untrusted CA.
 const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory";
 /// The same, if the CA comes from a join token.
 const JOIN_CA_REMEDY: &str = "use a join token created by this coordinator, or set --ca-file if \
     a proxy terminates TLS or routes by SNI";
 
-/// What cannot be used to reach a coordinator.
+/// Invalid settings for the connection to a coordinator.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidLink {
     /// The token has characters that cannot be sent.
     #[error("the agent token contains invalid characters; copy it again")]
     Token,
-    /// The authorities or the address cannot be used.
+    /// The CA certificates or the URL are invalid.
     #[error("cannot use TLS with {url}: {error}")]
     Tls {
-        /// The coordinator.
         url: String,
-        /// What is wrong.
         error: String,
     },
 }
@@ -62,7 +60,7 @@ pub(crate) struct Dialer {
     attempts: usize,
 }
 
-/// One coordinator to be dialled.
+/// The connection settings for one coordinator.
 #[derive(Clone, Debug)]
 pub(crate) struct Road {
     endpoint: Endpoint,
@@ -94,7 +92,7 @@ impl Service<Uri> for Tunnel {
 }
 
 impl Dialer {
-    /// Whether both show the same token.
+    /// Whether both dialers use the same token.
     pub(crate) fn has_token_of(&self, other: &Self) -> bool {
         self.token == other.token
     }
@@ -122,7 +120,7 @@ impl Dialer {
         })
     }
 
-    /// The coordinator whose turn it is.
+    /// The next coordinator, in round-robin order.
     pub(crate) fn next(&mut self) -> Road {
         let (endpoint, tunnel) = self.endpoints[self.attempts % self.endpoints.len()].clone();
         self.attempts = self.attempts.wrapping_add(1);
@@ -178,7 +176,7 @@ impl Road {
         }
     }
 
-    /// A call that shows the token.
+    /// A request authenticated with the token.
     pub(crate) fn request<T>(&self, body: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(body);
         request
@@ -201,7 +199,7 @@ fn endpoint(url: &Url, options: &Options) -> Result<Endpoint, InvalidLink> {
     if options.coordinators.has_join_ca() {
         config = config.domain_name(join_token::SERVER_NAME);
     } else if let Some(Host::Ipv6(ip)) = url.host() {
-        // The URI has it in brackets, which no certificate has.
+        // IPv6 addresses are bracketed in URIs, but not in certificates.
         config = config.domain_name(ip.to_string());
     }
     let endpoint = Endpoint::from_shared(url.to_string()).map_err(|error| invalid(&error))?;
@@ -215,7 +213,7 @@ fn endpoint(url: &Url, options: &Options) -> Result<Endpoint, InvalidLink> {
         .map_err(|error| invalid(&error))
 }
 
-/// Why a coordinator cannot be reached, with the remedy where it is one of its settings.
+/// Describes a connection error, with a fix if a setting is the cause.
 fn why(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
     match tls::refused_name(error) {
         _ if has_join_ca && tls::is_of_unknown_authority(error) => format!(
@@ -238,7 +236,7 @@ fn why(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
     }
 }
 
-/// The last cause: what tonic wraps says `transport error` and no more.
+/// The root cause's message, because tonic's own is just `transport error`.
 fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let error = root_cause(error);
     match error.downcast_ref::<io::Error>().map(io::Error::kind) {

@@ -1,4 +1,4 @@
-//! The two streams of a session, each a task of its own that ends with its handle.
+//! Runs the session and backfill streams, each in a task that ends when its handle is dropped.
 
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
@@ -16,36 +16,33 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::dial::Road;
 
-/// Messages that wait to be sent. Results are bounded by credits far below; a vote summary of the
-/// largest assignment fits. A stream that lets more pile up is broken.
+/// The capacity of the send queue. Credits keep results far below it, and the vote summary of the
+/// largest assignment fits. A stream whose queue fills up is broken.
 const OUTBOUND_MAX: usize = 2048;
 
-/// Something that happened on a stream.
+/// A stream event for the runner.
 #[derive(Debug)]
 pub(crate) struct Event {
-    /// On which.
+    /// The stream's number.
     pub(crate) stream: u64,
-    /// What.
     pub(crate) what: Happened,
 }
 
-/// What happened on a stream.
 #[derive(Debug)]
 pub(crate) enum Happened {
     /// The coordinator was reached; the session may begin.
     Opened(AgentServiceClient<Channel>),
-    /// A message came.
     Received(Box<CoordinatorMessage>),
     /// The session's stream ended.
     Ended {
         /// Decides how soon to retry, and whether to keep the saved assignment.
         cause: Cause,
-        /// Why, for people.
+        /// A human-readable description.
         error: String,
     },
-    /// Results on the Backfill stream are settled.
+    /// The coordinator acknowledged backfilled results.
     BackfillAcked(Ack),
-    /// The Backfill stream ended.
+    /// The backfill stream ended with this error.
     BackfillEnded(String),
 }
 
@@ -60,7 +57,7 @@ pub(crate) enum Cause {
     Token,
 }
 
-/// The session's stream; dropping it ends it at once.
+/// The session stream. Dropping it cancels the stream immediately.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) stream: u64,
@@ -72,7 +69,7 @@ pub(crate) struct Connection {
     _ends_with_this: DropGuard,
 }
 
-/// The Backfill stream; dropping it ends it at once.
+/// The backfill stream. Dropping it cancels the stream immediately.
 #[derive(Debug)]
 pub(crate) struct Backfill {
     pub(crate) stream: u64,
@@ -80,15 +77,15 @@ pub(crate) struct Backfill {
     end: DropGuard,
 }
 
-/// More waits to be sent than a working stream lets pile up.
+/// The send queue is full, so the stream is considered broken.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Jammed;
 
 impl Connection {
-    /// Dials and runs the session's stream in a task of its own.
+    /// Spawns a task that connects and runs the session stream.
     pub(crate) fn open(
         stream: u64,
-        road: Road,
+        target: Road,
         events: mpsc::Sender<Event>,
         supervisor: &Supervisor,
     ) -> Self {
@@ -96,8 +93,8 @@ impl Connection {
         let cancel = CancellationToken::new();
         let connection = Self {
             stream,
-            coordinator: road.name(),
-            road: road.clone(),
+            coordinator: target.name(),
+            road: target.clone(),
             client: None,
             outbound: Some(outbound),
             end: cancel.clone(),
@@ -105,7 +102,7 @@ impl Connection {
         };
         supervisor.spawn("agent session", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
-            let ran = cancel.run_until_cancelled(session(&road, messages, &reporter));
+            let ran = cancel.run_until_cancelled(session(&target, messages, &reporter));
             if let Some(End { cause, error }) = ran.await {
                 reporter.tell(Happened::Ended { cause, error }).await;
             }
@@ -125,12 +122,12 @@ impl Connection {
         }
     }
 
-    /// Says that nothing more will be sent; what waits still goes.
+    /// Closes the sending side. Queued messages are still sent.
     pub(crate) fn finish(&mut self) {
         self.outbound = None;
     }
 
-    /// Opens the Backfill stream beside this one.
+    /// Opens the backfill stream on the same connection.
     pub(crate) fn backfill(
         &self,
         stream: u64,
@@ -139,7 +136,7 @@ impl Connection {
         supervisor: &Supervisor,
     ) -> Option<Backfill> {
         let client = self.client.clone()?;
-        let road = self.road.clone();
+        let target = self.road.clone();
         let (outbound, messages) = mpsc::channel(OUTBOUND_MAX);
         let cancel = self.end.child_token();
         let backfill = Backfill {
@@ -155,7 +152,7 @@ impl Connection {
             .expect("an empty queue takes a message");
         supervisor.spawn("agent backfill", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
-            let ran = cancel.run_until_cancelled(fill_back(&road, client, messages, &reporter));
+            let ran = cancel.run_until_cancelled(fill_back(&target, client, messages, &reporter));
             if let Some(End { error, .. }) = ran.await {
                 reporter.tell(Happened::BackfillEnded(error)).await;
             }
@@ -170,7 +167,7 @@ impl Backfill {
         self.put(v1::backfill_message::Message::Results(batch))
     }
 
-    /// Says that nothing more will be sent and lets the stream end by itself.
+    /// Closes the sending side, and lets the stream finish without canceling it.
     pub(crate) fn close(self) {
         let _ = self.end.disarm();
     }
@@ -191,17 +188,17 @@ fn enqueue<T>(outbound: &mpsc::Sender<T>, message: T) -> Result<(), Jammed> {
     }
 }
 
-/// Tells the runner what happens on one stream.
+/// Sends one stream's events to the runner.
 struct Reporter {
     stream: u64,
     events: mpsc::Sender<Event>,
 }
 
 impl Reporter {
-    async fn tell(&self, what: Happened) {
+    async fn tell(&self, kind: Happened) {
         let stream = self.stream;
-        // An error says that the runner has ended, and nobody cares any more.
-        let _ = self.events.send(Event { stream, what }).await;
+        // Sending fails only if the runner has stopped.
+        let _ = self.events.send(Event { stream, what: kind }).await;
     }
 }
 
@@ -226,7 +223,8 @@ impl From<Status> for End {
         if let Some(error) = ProxyError::from_status(&status) {
             return Self::because(format!("{error}; {}", error.hint()));
         }
-        // The codes that agent.proto names, and a coordinator that does not know agents at all.
+        // The codes documented in agent.proto, plus `Unimplemented` from a server without the agent
+        // service.
         let cause = match status.code() {
             Code::Unauthenticated | Code::PermissionDenied => Cause::Token,
             Code::FailedPrecondition | Code::InvalidArgument | Code::Unimplemented => {
@@ -243,17 +241,17 @@ impl From<Status> for End {
 }
 
 async fn session(
-    road: &Road,
+    target: &Road,
     messages: mpsc::Receiver<v1::AgentMessage>,
     reporter: &Reporter,
 ) -> End {
-    let mut client = match road.open().await {
+    let mut client = match target.open().await {
         Ok(client) => client,
         Err(error) => return End::because(error),
     };
-    // The coordinator may answer the call only after Hello, so this comes first.
+    // Report this first, because the coordinator may not respond until it receives Hello.
     reporter.tell(Happened::Opened(client.clone())).await;
-    let request = road.request(ReceiverStream::new(messages));
+    let request = target.request(ReceiverStream::new(messages));
     let mut inbound = match client.session(request).await {
         Ok(response) => response.into_inner(),
         Err(status) => return status.into(),
@@ -271,12 +269,12 @@ async fn session(
 }
 
 async fn fill_back(
-    road: &Road,
+    target: &Road,
     mut client: AgentServiceClient<Channel>,
     messages: mpsc::Receiver<v1::BackfillMessage>,
     reporter: &Reporter,
 ) -> End {
-    let request = road.request(ReceiverStream::new(messages));
+    let request = target.request(ReceiverStream::new(messages));
     let mut acks = match client.backfill(request).await {
         Ok(response) => response.into_inner(),
         Err(status) => return status.into(),

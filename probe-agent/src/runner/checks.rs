@@ -1,4 +1,4 @@
-//! From the schedule to checks, and from checks to results.
+//! Starts the checks that the scheduler requests, and converts their output to results.
 
 use std::time::Duration;
 
@@ -16,28 +16,26 @@ use vigilmon_runtime::clock;
 use super::Runner;
 use crate::probe::{Checked, Probe};
 
-/// A probe ends by itself within its timeout and a test of the references; one that has not by so much more
-/// never will.
+/// A probe needs at most its timeout plus a test of the reference servers. A check that exceeds its
+/// timeout by this much is considered hung.
 const OVERTIME: Duration = Duration::from_secs(3);
-/// How often such checks are looked for. This timer also keeps those of checks cheap: tokio makes a
-/// system call for each timer that is earlier than all that it had, and theirs are later than this.
+/// The interval of the scan for hung checks. This timer also makes check timers cheap: tokio makes
+/// a system call whenever a new timer is the earliest, and this one expires before theirs.
 pub(super) const OVERDUE_EVERY: Duration = Duration::from_millis(200);
 
-/// The coordinator knows who speaks; it fills this in.
+/// A placeholder. The coordinator fills in the agent's ID.
 const NO_AGENT: AgentId = AgentId::from_bytes([0; 16]);
 
-/// A check under way.
 #[derive(Debug)]
 pub(super) struct Underway {
     run: DueRun,
     ticket: Ticket,
-    /// When it was told to start.
     told: Now,
     task: AbortHandle,
 }
 
-/// A check that was made, timed by its own task: neither waiting for a thread before it nor for
-/// the runner after it is part of how long it took.
+/// A finished check. Its own task measures the duration, which therefore excludes waiting for a
+/// thread and for the runner.
 #[derive(Debug)]
 pub(super) struct Made {
     checked: Checked,
@@ -49,7 +47,7 @@ pub(super) struct Made {
 pub(super) type Ended = Result<(Id, Made), JoinError>;
 
 impl<P: Probe> Runner<P> {
-    /// Tells the scheduler, and does what it wants.
+    /// Passes an input to the scheduler and performs the resulting effects.
     pub(super) fn schedule(&mut self, input: schedule::Input) {
         let now = self.clock.now();
         if self.stopping.is_some() {
@@ -91,13 +89,13 @@ impl<P: Probe> Runner<P> {
                     let answer = Err(Reason::new(ReasonCode::AgentOverload, text));
                     self.session(agent::Input::Answered { nonce, answer });
                 }
-                // Nobody waits: the round ends by its own deadline.
+                // No response is needed: the confirmation round ends at its deadline.
                 Effect::Refused { .. } => {}
             }
         }
     }
 
-    fn start(&mut self, run: DueRun, ticket: Ticket, told: Now) {
+    fn start(&mut self, run: DueRun, ticket: Ticket, spawned_at: Now) {
         let (probe, clock) = (self.probe.clone(), self.clock.clone());
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let task = self.checks.spawn(async move {
@@ -110,67 +108,67 @@ impl<P: Probe> Runner<P> {
                 took,
             }
         });
-        let underway = Underway {
+        let running = Underway {
             run,
             ticket,
-            told,
+            told: spawned_at,
             task,
         };
-        self.underway.insert(underway.task.id(), underway);
+        self.underway.insert(running.task.id(), running);
     }
 
-    /// Ends checks that did not end by themselves long after they should have.
+    /// Aborts hung checks.
     pub(super) fn end_overdue(&mut self) {
         let next = clock::by_timers() + OVERDUE_EVERY;
         self.overdue.as_mut().reset(next);
         let now = self.clock.now().monotonic;
-        for underway in self.underway.values() {
-            if now >= underway.told.monotonic + underway.run.timeout + OVERTIME {
-                underway.task.abort();
+        for running in self.underway.values() {
+            if now >= running.told.monotonic + running.run.timeout + OVERTIME {
+                running.task.abort();
             }
         }
     }
 
-    /// A check has ended, or its task broke or was ended.
+    /// Handles a check task that finished, panicked or was aborted.
     pub(super) fn checked(&mut self, ended: Ended) {
         let id = match &ended {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
         };
-        let Some(mut underway) = self.underway.remove(&id) else {
+        let Some(mut running) = self.underway.remove(&id) else {
             return;
         };
-        let made = ended.map(|(_, made)| made).unwrap_or_else(|error| {
+        let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
             let text = if error.is_cancelled() {
                 "the check did not finish and was aborted"
             } else {
-                error!(monitor = %underway.run.monitor, "check failed with an internal error");
+                error!(monitor = %running.run.monitor, "check failed with an internal error");
                 "the check failed with an internal error"
             };
             let now = self.clock.now().monotonic;
             Made {
                 checked: Checked::bare(Outcome::Inconclusive(broken(text))),
-                started: underway.told,
-                took: now.saturating_sub(underway.told.monotonic),
+                started: running.told,
+                took: now.saturating_sub(running.told.monotonic),
             }
         });
-        let waited = made
+        let waited = finished
             .started
             .monotonic
-            .saturating_sub(underway.told.monotonic);
-        underway.run.lateness += waited;
-        let took = made.checked.took.unwrap_or(made.took);
-        underway.ticket.record(&made.checked.outcome);
+            .saturating_sub(running.told.monotonic);
+        running.run.lateness += waited;
+        let took = finished.checked.took.unwrap_or(finished.took);
+        running.ticket.record(&finished.checked.outcome);
         // After the probe, so that a blind agent's timeout is already inconclusive.
-        let checked = match underway.run.check.invert {
-            true => made.checked.inverted(),
-            false => made.checked,
+        let checked = match running.run.check.invert {
+            true => finished.checked.inverted(),
+            false => finished.checked,
         };
-        self.tell(&underway.run, made.started.wall, took, checked);
-        self.schedule(schedule::Input::Finished(underway.ticket));
+        self.tell(&running.run, finished.started.wall, took, checked);
+        self.schedule(schedule::Input::Finished(running.ticket));
     }
 
-    /// Hands what was seen to the session.
+    /// Passes a check's result to the session.
     fn tell(&mut self, run: &DueRun, started: Time, took: Duration, checked: Checked) {
         self.metrics.checked(checked.outcome.kind().as_str());
         let result = CheckResult {

@@ -1,4 +1,4 @@
-//! What the session wants done.
+//! Performs the effects of the session state machine.
 
 use tracing::{error, info, warn};
 use vigilmon_common::address::AddressPolicy;
@@ -14,7 +14,7 @@ use crate::link::{Cause, Connection, Jammed};
 use crate::probe::Probe;
 
 impl<P: Probe> Runner<P> {
-    /// Tells the session, and does what it wants, in its order.
+    /// Passes an input to the session and performs the resulting effects in order.
     pub(super) fn session(&mut self, input: agent::Input) {
         let now = self.clock.now().wall;
         let mut effects = Vec::new();
@@ -40,8 +40,8 @@ impl<P: Probe> Runner<P> {
                 self.streams += 1;
                 let connection = self.connection.as_ref();
                 self.backfill = connection.and_then(|connection| {
-                    let report = self.report.clone();
-                    connection.backfill(self.streams, session, report, &self.supervisor)
+                    let event_sender = self.report.clone();
+                    connection.backfill(self.streams, session, event_sender, &self.supervisor)
                 });
             }
             Effect::SendBackfill(batch) => {
@@ -59,18 +59,18 @@ impl<P: Probe> Runner<P> {
                     backfill.close();
                 }
             }
-            Effect::Stop(why) => self.leave(why),
+            Effect::Stop(reason) => self.leave(reason),
         }
     }
 
     fn connect(&mut self) {
         self.streams += 1;
-        let road = self.dialer.next();
-        let report = self.report.clone();
+        let endpoint = self.dialer.next();
+        let event_sender = self.report.clone();
         self.connection = Some(Connection::open(
             self.streams,
-            road,
-            report,
+            endpoint,
+            event_sender,
             &self.supervisor,
         ));
     }
@@ -160,8 +160,8 @@ impl<P: Probe> Runner<P> {
         matches!(self.wanted.back(), Some(Effect::Stop(_)))
     }
 
-    fn leave(&mut self, why: Leave) {
-        match why {
+    fn leave(&mut self, reason: Leave) {
+        match reason {
             Leave::Drain => info!("coordinator is draining"),
             Leave::Replaced => error!(
                 "replaced by a newer process of the same agent; if both should run, give each a \
@@ -172,12 +172,12 @@ impl<P: Probe> Runner<P> {
                  `vigilmon agent token add --join`"
             ),
         }
-        self.status.send_modify(|status| status.left = Some(why));
+        self.status.send_modify(|status| status.left = Some(reason));
     }
 }
 
-/// Whether the target is given by an address that the policy denies. Names are judged at connect,
-/// by what they resolve to.
+/// Rejects a monitor whose target is an IP address that the policy denies. Host names are checked
+/// when connecting, after they are resolved.
 fn denied(assignment: &Assignment, policy: &AddressPolicy) -> Option<Reject> {
     let ip = assignment.check.kind.address()?;
     let public_only = AddressPolicy::public_only();

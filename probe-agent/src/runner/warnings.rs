@@ -1,27 +1,26 @@
-//! What the log has said about coordinators that cannot be reached.
+//! Rate-limits log warnings about unreachable coordinators.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// How often the log repeats itself: a coordinator is tried every second or so.
+/// The minimum interval between identical warnings. Connections are retried about every second.
 const REPEAT: Duration = Duration::from_secs(60);
 
-/// The last warning about each coordinator, and when it was logged. They are tried in turn, and
-/// each may fail in its own way.
+/// The last warning and its time, per coordinator, because each may fail differently.
 #[derive(Debug, Default)]
 pub(super) struct Warnings(HashMap<String, (String, Duration)>);
 
 impl Warnings {
-    /// Whether the log has not said this within [`REPEAT`]; it is taken to say it now.
+    /// Returns true, and records the warning, unless it was logged within [`REPEAT_INTERVAL`].
     pub(super) fn is_news(&mut self, coordinator: &str, error: &str, now: Duration) -> bool {
         let last = self.0.get(coordinator);
-        let known =
-            last.is_some_and(|(said, at)| said == error && now.saturating_sub(*at) < REPEAT);
-        if !known {
+        let is_repeat =
+            last.is_some_and(|(last_error, at)| last_error == error && now.saturating_sub(*at) < REPEAT);
+        if !is_repeat {
             let warning = (error.to_owned(), now);
             self.0.insert(coordinator.to_owned(), warning);
         }
-        !known
+        !is_repeat
     }
 }
 

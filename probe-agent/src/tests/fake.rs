@@ -1,4 +1,4 @@
-//! A coordinator that says what a test tells it to, over real TLS and gRPC on loopback.
+//! A scripted fake coordinator, with real TLS and gRPC on loopback.
 
 use std::net::SocketAddr;
 use std::time::Duration;

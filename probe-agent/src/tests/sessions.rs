@@ -1,4 +1,4 @@
-//! An agent within the process, with a probe that answers as the test says.
+//! Session tests for an in-process agent with a scripted probe.
 
 use std::sync::Arc;
 use std::time::Duration;

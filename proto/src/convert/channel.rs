@@ -1,5 +1,5 @@
-//! Channels and routes as the public API answers them. What users send is checked and sealed by
-//! the coordinator: only it has the key.
+//! Converts channels and routes to API responses. Incoming channels are validated and encrypted by
+//! the coordinator, which has the key.
 
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
@@ -13,7 +13,7 @@ use super::{duration, timestamp};
 use crate::v1;
 use crate::v1::channel::Kind;
 
-/// A channel as it is answered: secrets masked, the fallback by name.
+/// A channel for a response: secrets masked, the fallback by name.
 #[must_use]
 pub fn channel_to_wire(
     channel: &Channel,
@@ -77,7 +77,7 @@ fn shown(value: &StoredValue) -> String {
     }
 }
 
-/// Any service in the message that the newer ones share.
+/// Converts any service channel, including Slack and Discord, to the generic message.
 #[must_use]
 pub fn service_from_wire(kind: &Kind) -> Option<v1::ServiceChannel> {
     if let Kind::Service(service) = kind {
@@ -90,7 +90,7 @@ pub fn service_from_wire(kind: &Kind) -> Option<v1::ServiceChannel> {
     })
 }
 
-/// The kind of a service that has a field of its own.
+/// The wire type of a service that has a dedicated field.
 #[must_use]
 pub fn post_to_wire(service: &Service, url: String) -> Option<Kind> {
     match service.name {
@@ -100,7 +100,7 @@ pub fn post_to_wire(service: &Service, url: String) -> Option<Kind> {
     }
 }
 
-/// The service and the URL, where a kind has nothing else.
+/// The service and URL of a channel type whose only setting is a URL.
 #[must_use]
 pub fn post_from_wire(kind: &Kind) -> Option<(&'static Service, &str)> {
     match kind {
@@ -110,7 +110,7 @@ pub fn post_from_wire(kind: &Kind) -> Option<(&'static Service, &str)> {
     }
 }
 
-/// A route as it is answered: channels by name.
+/// A route for a response, with channels by name.
 #[must_use]
 pub fn route_to_wire(
     route: &Route,
@@ -152,7 +152,7 @@ pub fn route_to_wire(
     }
 }
 
-/// Channels by name; one that is gone by its id.
+/// The channels' names, or the ID for a deleted channel.
 pub(super) fn names_of(
     channels: &[ChannelId],
     channel_name: &dyn Fn(ChannelId) -> Option<Name>,

@@ -13,10 +13,10 @@ pub fn references(parents: &[MonitorId]) -> Vec<String> {
 
 /// The parents after an update. An empty list removes them only if the mask lists the field.
 pub(super) fn updated(
-    given: Option<Vec<String>>,
+    requested: Option<Vec<String>>,
     stored: &[MonitorId],
     mask: &[String],
 ) -> Option<Vec<String>> {
     let is_listed = mask.iter().any(|path| path == "spec.depends_on");
-    given.or_else(|| (!is_listed && !stored.is_empty()).then(|| references(stored)))
+    requested.or_else(|| (!is_listed && !stored.is_empty()).then(|| references(stored)))
 }

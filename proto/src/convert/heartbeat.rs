@@ -1,6 +1,6 @@
-//! Heartbeats of the public API: drafts from what users send, answers from what is stored.
+//! Converts heartbeat requests to drafts, and stored heartbeats to responses.
 //!
-//! As with monitors, `common` alone judges a draft; here only what has no form in one is refused.
+//! Only `common` validates drafts. This module rejects only values that a draft cannot represent.
 
 use vigilmon_common::heartbeat::{
     Cron, Heartbeat, HeartbeatDraft, HeartbeatFacts, HeartbeatSpec, HeartbeatStatus, Mark, OpenRun,
@@ -18,17 +18,17 @@ use crate::v1;
 use crate::v1::heartbeat_facts::Schedule as FactsSchedule;
 use crate::v1::heartbeat_spec::Schedule as WireSchedule;
 
-/// The draft of a heartbeat.
+/// Converts a specification to a draft.
 ///
 /// # Errors
-/// Something has no form in a draft.
+/// A value cannot be represented in a draft.
 pub fn draft_from_wire(name: &str, wire: &v1::HeartbeatSpec) -> Result<HeartbeatDraft, Problems> {
     let mut problems = Problems::none();
     let draft = draft_noting(name, wire, &mut problems);
     problems.or(draft)
 }
 
-/// The draft of a heartbeat. What has no form in one is noted.
+/// Like `draft_from_wire`, but adds its errors to `problems`.
 #[must_use]
 pub fn draft_noting(
     name: &str,
@@ -57,19 +57,19 @@ pub fn draft_noting(
     }
 }
 
-/// The draft of an edited heartbeat: what is stored, with the fields of `given` that the mask
-/// names, or all that are given when it names none. The name has no default: it stays. A schedule
-/// has none either, and must be given where it is named.
+/// Applies the masked fields of `update` to a stored heartbeat, or all supplied fields if the mask
+/// is empty. An empty name keeps the stored one. A schedule in the mask must be supplied, because
+/// it has no default.
 ///
 /// # Errors
-/// The mask names no field of a heartbeat, or something has no form in a draft.
+/// The mask contains an unknown field, or a value cannot be represented in a draft.
 pub fn edited(
     stored: &HeartbeatSpec,
-    given: &v1::Heartbeat,
+    update: &v1::Heartbeat,
     mask: &[String],
 ) -> Result<HeartbeatDraft, Problems> {
     let mut problems = Problems::none();
-    let draft = edited_noting(stored, given, mask, &mut problems);
+    let draft = edited_noting(stored, update, mask, &mut problems);
     problems.or(draft)
 }
 
@@ -77,7 +77,7 @@ pub fn edited(
 #[must_use]
 pub fn edited_noting(
     stored: &HeartbeatSpec,
-    given: &v1::Heartbeat,
+    update: &v1::Heartbeat,
     mask: &[String],
     problems: &mut Problems,
 ) -> HeartbeatDraft {
@@ -89,15 +89,15 @@ pub fn edited_noting(
     if let Some(spec) = &mut before.spec
         && stored.grace == stored.schedule.default_grace()
     {
-        // It follows from the schedule, also from another one.
+        // A default grace period is derived again, in case the schedule changes.
         spec.grace = None;
     }
-    let paths = mask::paths(mask, &given.name, given.spec.is_some());
+    let paths = mask::paths(mask, &update.name, update.spec.is_some());
     let writable = ("vigilmon.v1.Heartbeat", &["name", "spec"][..]);
-    let after = mask::merge(writable, &before, given, &paths, problems);
-    let schedule = given.spec.as_ref().and_then(|spec| spec.schedule.as_ref());
+    let after = mask::merge(writable, &before, update, &paths, problems);
+    let schedule = update.spec.as_ref().and_then(|spec| spec.schedule.as_ref());
     for path in &paths {
-        let (field, lacks) = match *path {
+        let (field, is_missing) = match *path {
             "spec" => ("every", schedule.is_none()),
             "spec.every" => ("every", !matches!(schedule, Some(WireSchedule::Every(_)))),
             "spec.cron" | "spec.cron.expression" | "spec.cron.time_zone" => {
@@ -105,7 +105,7 @@ pub fn edited_noting(
             }
             _ => continue,
         };
-        if lacks {
+        if is_missing {
             let message =
                 format!("`update_mask` includes `{path}`, but the request has no such schedule");
             problems.add(field, message, "specify `every` or `cron`");
@@ -115,12 +115,13 @@ pub fn edited_noting(
     let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), problems);
     draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
     draft.depends_on = dependencies::updated(draft.depends_on, &stored.depends_on, mask);
-    let names_times = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
+    let sets_expression = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
     if let Schedule::Every(every) = stored.schedule
         && draft.cron.is_some()
-        && !paths.iter().any(names_times)
+        && !paths.iter().any(sets_expression)
     {
-        // A time zone alone makes no cron schedule of a period: both in one draft are refused.
+        // A time zone alone does not turn an interval into a cron schedule. Validation rejects a
+        // draft with both.
         (draft.every, draft.cron) = (Some(every), None);
     }
     draft
@@ -184,7 +185,6 @@ fn cron_to_wire(cron: &Cron) -> v1::CronSchedule {
     }
 }
 
-/// How a heartbeat stands.
 #[must_use]
 pub fn state_to_wire(view: &View) -> v1::HeartbeatState {
     v1::HeartbeatState {
@@ -216,7 +216,7 @@ fn run_to_wire(run: &OpenRun) -> v1::OpenRun {
     }
 }
 
-/// A ping, with what the pings around it say of its run.
+/// A ping for a response, with the run details derived from neighboring pings.
 #[must_use]
 pub fn ping_to_wire(ping: &Ping, mark: &Mark) -> v1::Ping {
     v1::Ping {

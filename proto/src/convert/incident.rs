@@ -1,4 +1,4 @@
-//! Incidents as the public API answers them.
+//! Converts incidents to API responses.
 
 use vigilmon_common::incident::comparison::{Cell, Comparison, Group, Row, Value};
 use vigilmon_common::incident::{
@@ -10,18 +10,18 @@ use vigilmon_common::name::Region;
 use super::{duration, timestamp};
 use crate::v1;
 
-/// How much of an incident is answered.
+/// How much of an incident a response includes.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Detail {
     /// No transitions: for lists.
     WithoutTransitions,
-    /// The transitions without what they were decided on.
+    /// Transitions without their evidence.
     Transitions,
-    /// Everything.
+    /// Transitions with their evidence.
     Evidence,
 }
 
-/// An incident as it is answered. `url` is its page, where one is known.
+/// An incident for a response. `url` is its dashboard page, if known.
 #[must_use]
 pub fn incident_to_wire(
     incident: &Incident,

@@ -1,8 +1,7 @@
-//! Field masks: an update is the stored object as a message, with the fields copied over that the
-//! mask names.
+//! Applies field masks: copies the listed fields from an update into the stored object's message.
 //!
-//! A named field that is absent becomes absent, and so gets its default like any other. The fields
-//! are found in the descriptors: no list of them is kept here.
+//! A listed field that the update omits is cleared, and so gets its default. Fields are looked up
+//! in the protobuf descriptors.
 
 use prost::Message;
 use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
@@ -18,11 +17,11 @@ pub fn updates_spec_field(mask: &[String], field: &str) -> bool {
     mask.is_empty() || mask.iter().any(selects)
 }
 
-/// The paths of a mask; of an empty one what is given, of `name` and `spec`.
+/// The paths of a mask. An empty mask selects whichever of `name` and `spec` are supplied.
 pub(super) fn paths<'a>(mask: &'a [String], name: &str, has_spec: bool) -> Vec<&'a str> {
-    let given = [("name", !name.is_empty()), ("spec", has_spec)];
+    let supplied = [("name", !name.is_empty()), ("spec", has_spec)];
     match mask {
-        [] => given.into_iter().filter(|g| g.1).map(|g| g.0).collect(),
+        [] => supplied.into_iter().filter(|g| g.1).map(|g| g.0).collect(),
         mask => mask.iter().map(String::as_str).collect(),
     }
 }
@@ -32,7 +31,7 @@ pub(super) fn paths<'a>(mask: &'a [String], name: &str, has_spec: bool) -> Vec<&
 pub(super) fn merge_flat<M: Message + Default>(
     (message, fields): (&str, &[&str]),
     stored: &M,
-    (name, given): (&str, &M),
+    (name, update): (&str, &M),
     mask: &[String],
 ) -> Result<M, Problems> {
     let paths = match mask {
@@ -40,32 +39,33 @@ pub(super) fn merge_flat<M: Message + Default>(
         mask => mask.iter().map(String::as_str).collect(),
     };
     let mut problems = Problems::none();
-    let merged = merge((message, fields), stored, given, &paths, &mut problems);
+    let merged = merge((message, fields), stored, update, &paths, &mut problems);
     problems.or(merged)
 }
 
-/// Returns `stored` with the fields in `paths` copied from `given`. Both are a `message` of the public
-/// API. A path that is not one of the writable `fields`, or below one, is added to `problems`.
+/// Returns `stored` with the fields in `paths` copied from `update`. Both are a `message` of the
+/// public API. A path that is not one of the writable `fields`, or below one, is added to
+/// `problems`.
 pub(super) fn merge<M: Message + Default>(
     (message, fields): (&str, &[&str]),
     stored: &M,
-    given: &M,
+    update: &M,
     paths: &[&str],
     problems: &mut Problems,
 ) -> M {
-    let dynamic = |of: &M| {
+    let dynamic = |source: &M| {
         let descriptor = DESCRIPTORS.get_message_by_name(message);
         let mut dynamic = DynamicMessage::new(descriptor.expect("callers name a message of ours"));
-        let read = dynamic.transcode_from(of);
+        let read = dynamic.transcode_from(source);
         read.expect("it is the message of this name");
         dynamic
     };
-    let (mut merged, given) = (dynamic(stored), dynamic(given));
+    let (mut merged, update) = (dynamic(stored), dynamic(update));
     for path in paths {
         let is_writable = fields
             .iter()
             .any(|field| path.split('.').next() == Some(field));
-        if !is_writable || !copy(path, &given, &mut merged) {
+        if !is_writable || !copy(path, &update, &mut merged) {
             let path = cut((*path).to_owned(), 60);
             let object = match message.trim_start_matches("vigilmon.v1.") {
                 "StatusPage" => "status page".to_owned(),
@@ -86,28 +86,28 @@ pub(super) fn merge<M: Message + Default>(
     merged.expect("it was made of this message")
 }
 
-/// Copies one field; false when the path names none.
-fn copy(path: &str, given: &DynamicMessage, merged: &mut DynamicMessage) -> bool {
-    let (name, below) = match path.split_once('.') {
-        Some((name, below)) => (name, Some(below)),
+/// Copies one field. Returns false if the path is unknown.
+fn copy(path: &str, update: &DynamicMessage, merged: &mut DynamicMessage) -> bool {
+    let (name, subpath) = match path.split_once('.') {
+        Some((name, subpath)) => (name, Some(subpath)),
         None => (path, None),
     };
     let Some(field) = merged.descriptor().get_field_by_name(name) else {
         return false;
     };
-    match below {
-        None if given.has_field(&field) => {
-            merged.set_field(&field, given.get_field(&field).into_owned());
+    match subpath {
+        None if update.has_field(&field) => {
+            merged.set_field(&field, update.get_field(&field).into_owned());
             true
         }
         None => {
             merged.clear_field(&field);
             true
         }
-        Some(below) if has_named_fields(&field) => {
-            let given = given.get_field(&field);
-            match (&*given, merged.get_field_mut(&field)) {
-                (Value::Message(given), Value::Message(merged)) => copy(below, given, merged),
+        Some(subpath) if has_named_fields(&field) => {
+            let update = update.get_field(&field);
+            match (&*update, merged.get_field_mut(&field)) {
+                (Value::Message(update), Value::Message(merged)) => copy(subpath, update, merged),
                 _ => false,
             }
         }
@@ -115,8 +115,8 @@ fn copy(path: &str, given: &DynamicMessage, merged: &mut DynamicMessage) -> bool
     }
 }
 
-/// Whether a mask may name parts of a field: of a specification, and of the kind of check or the
-/// schedule in it. Other values, such as durations and credentials, are replaced whole.
+/// Whether a mask may select subfields, as it may for a specification and its check type or
+/// schedule. Other values, such as durations and credentials, are replaced whole.
 fn has_named_fields(field: &FieldDescriptor) -> bool {
     let kind = field.kind();
     let is_ours = kind

@@ -1,11 +1,11 @@
-//! Between messages and the domain.
+//! Conversions between protobuf messages and domain types.
 //!
-//! What comes in is refused when a field is absent that must be there, an enum has a value that
-//! this version does not know, an id has not its length or a text is out of bounds; the error
-//! names message and field. What goes out is total: every domain value has a form on the wire.
+//! Decoding rejects missing required fields, unknown enum values, IDs of the wrong length and
+//! strings outside their limits. The error identifies the message and the field. Encoding cannot
+//! fail.
 //!
-//! Texts that are only shown to people are cut to their bound instead of refused: a long excerpt
-//! is no reason to lose a result.
+//! Display-only strings are truncated instead of rejected, so that a long excerpt does not lose a
+//! result.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -34,20 +34,18 @@ pub mod uptime;
 
 pub use mask::updates_spec_field;
 
-/// A message that cannot be used; nothing of it was.
+/// The error for a message that was rejected as a whole.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{message}.{field}: {problem}")]
 pub struct InvalidMessage {
-    /// The message, as the `.proto` file names it.
+    /// The message's name in the `.proto` file.
     pub message: &'static str,
-    /// Its field.
     pub field: &'static str,
-    /// What is wrong with it.
     pub problem: Cow<'static, str>,
 }
 
 impl InvalidMessage {
-    /// A field whose value will not do.
+    /// A field has an invalid value.
     pub fn new(
         message: &'static str,
         field: &'static str,
@@ -60,7 +58,7 @@ impl InvalidMessage {
         }
     }
 
-    /// An enum's value that this version does not know.
+    /// An enum value is unknown to this version.
     #[must_use]
     pub fn unknown(message: &'static str, field: &'static str, value: i32) -> Self {
         Self::new(
@@ -70,14 +68,14 @@ impl InvalidMessage {
         )
     }
 
-    /// A field that must be there and is not.
+    /// A required field is missing.
     #[must_use]
     pub fn absent(message: &'static str, field: &'static str) -> Self {
         Self::new(message, field, "must be set")
     }
 }
 
-/// The 16 bytes of an id.
+/// Decodes a 16-byte ID.
 pub(crate) fn id16(
     message: &'static str,
     field: &'static str,
@@ -89,34 +87,32 @@ pub(crate) fn id16(
     })
 }
 
-/// An id as bytes on the wire.
 pub(crate) fn id_bytes(id: &[u8; 16]) -> Bytes {
     Bytes::copy_from_slice(id)
 }
 
-/// Milliseconds of a span; more than fit are cut off.
+/// A duration in milliseconds, saturating.
 pub(crate) fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Microseconds of a span; more than fit are cut off.
+/// A duration in microseconds, saturating.
 pub(crate) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// A time as the public API spells it.
+/// Converts a time to a protobuf timestamp.
 #[must_use]
 pub fn timestamp(at: Time) -> prost_types::Timestamp {
     let millis = at.as_millis();
     prost_types::Timestamp {
         seconds: millis.div_euclid(1000),
-        // A remainder of 1000 times a million is below 10^9.
+        // The result is below 10^9.
         nanos: i32::try_from(millis.rem_euclid(1000)).unwrap_or(0) * 1_000_000,
     }
 }
 
-/// The time that the public API spelt; finer than a millisecond is cut off, years that no clock
-/// shows are brought to the nearest one.
+/// Converts a protobuf timestamp. Truncates to milliseconds and clamps out-of-range values.
 #[must_use]
 pub fn time(at: &prost_types::Timestamp) -> Time {
     let nanos = i64::from(at.nanos.clamp(0, 999_999_999));
@@ -127,7 +123,7 @@ pub fn time(at: &prost_types::Timestamp) -> Time {
     )
 }
 
-/// A span as the public API spells it.
+/// Converts a duration to its protobuf form.
 #[must_use]
 pub fn duration(span: Duration) -> prost_types::Duration {
     prost_types::Duration {
@@ -137,7 +133,7 @@ pub fn duration(span: Duration) -> prost_types::Duration {
     }
 }
 
-/// The span that the public API spelt, if it is one: not negative, its parts in their bounds.
+/// Converts a protobuf duration. Returns `None` if it is negative or has invalid nanoseconds.
 #[must_use]
 pub fn span(span: &prost_types::Duration) -> Option<Duration> {
     let seconds = u64::try_from(span.seconds).ok()?;
@@ -147,7 +143,7 @@ pub fn span(span: &prost_types::Duration) -> Option<Duration> {
     Some(Duration::new(seconds, nanos))
 }
 
-/// At most `max` bytes of a text, cut between characters.
+/// Truncates a string to at most `max` bytes, at a character boundary.
 pub(crate) fn cut(mut text: String, max: usize) -> String {
     if text.len() > max {
         let mut end = max;

@@ -1,7 +1,7 @@
-//! Monitors of the public API: drafts from what users send, answers from what is stored.
+//! Converts monitor requests to drafts, and stored monitors to responses.
 //!
-//! `common` alone judges a draft. Here only what has no form in one is refused: a broken duration,
-//! an unknown enum, an update mask that names no field, a `…` that stands for nothing.
+//! Only `common` validates drafts. This module rejects only what a draft cannot represent: a
+//! malformed duration, an unknown enum value or mask field, or a `…` without a stored secret.
 
 use vigilmon_common::decide::{RegionView, Status, View, current_advice, detection_time};
 use vigilmon_common::id::{ChannelId, MonitorId};
@@ -20,15 +20,15 @@ use crate::v1::monitor_spec::Kind as WireKind;
 /// The draft of a new monitor.
 ///
 /// # Errors
-/// Something has no form in a draft.
+/// A value cannot be represented in a draft.
 pub fn draft_from_wire(name: &str, wire: &v1::MonitorSpec) -> Result<MonitorDraft, Problems> {
     let mut problems = Problems::none();
     let draft = draft_over(name, wire, None, &mut problems);
     problems.or(draft)
 }
 
-/// The draft of a monitor that takes the place of a stored one: of that only secrets that are `…`
-/// stay. What has no form in a draft is noted.
+/// The draft of a monitor that replaces `stored`, which supplies the secrets sent as `…` and the
+/// check options that older clients omit. Conversion errors are added to `problems`.
 #[must_use]
 pub fn draft_over(
     name: &str,
@@ -36,16 +36,16 @@ pub fn draft_over(
     stored: Option<&MonitorSpec>,
     problems: &mut Problems,
 ) -> MonitorDraft {
-    let mut below = Problems::none();
+    let mut check_problems = Problems::none();
     let mut check = v1::MonitorSpec {
         kind: wire.kind.clone(),
         ..v1::MonitorSpec::default()
     };
-    secrets::restore(&mut check, stored.map(|stored| &stored.kind), &mut below);
+    secrets::restore(&mut check, stored.map(|stored| &stored.kind), &mut check_problems);
     let kind = check.kind.as_ref();
-    let kind = kind.and_then(|kind| kind_draft_from_wire(kind, &mut below));
+    let kind = kind.and_then(|kind| kind_draft_from_wire(kind, &mut check_problems));
     if let Some(kind) = &kind {
-        problems.extend_below(kind.as_str(), below);
+        problems.extend_below(kind.as_str(), check_problems);
     }
     MonitorDraft {
         name: text(name),
@@ -69,18 +69,18 @@ pub fn draft_over(
     }
 }
 
-/// The draft of an edited monitor: what is stored, with the fields of `given` that the mask names,
-/// or all that are given when it names none. Name and kind have no default: they stay.
+/// Applies the masked fields of `update` to a stored monitor, or all supplied fields if the mask is
+/// empty. The name and check type have no default, so they are kept if unset.
 ///
 /// # Errors
-/// The mask names no field of a monitor, or something has no form in a draft.
+/// The mask contains an unknown field, or a value cannot be represented in a draft.
 pub fn edited(
     stored: &MonitorSpec,
-    given: &v1::Monitor,
+    update: &v1::Monitor,
     mask: &[String],
 ) -> Result<MonitorDraft, Problems> {
     let mut problems = Problems::none();
-    let draft = edited_noting(stored, given, mask, &mut problems);
+    let draft = edited_noting(stored, update, mask, &mut problems);
     problems.or(draft)
 }
 
@@ -88,11 +88,11 @@ pub fn edited(
 #[must_use]
 pub fn edited_noting(
     stored: &MonitorSpec,
-    given: &v1::Monitor,
+    update: &v1::Monitor,
     mask: &[String],
     problems: &mut Problems,
 ) -> MonitorDraft {
-    let (name, spec) = merged(stored, given, mask, problems);
+    let (name, spec) = merged(stored, update, mask, problems);
     let mut draft = draft_over(&name, &spec, Some(stored), problems);
     if mask.iter().any(|path| path == "spec.invert") {
         draft.invert = spec.invert;
@@ -105,21 +105,22 @@ pub fn edited_noting(
     draft
 }
 
-/// The specification that [`edited`] produces, with `…` for each secret that `given` does not supply.
+/// The specification that [`edited`] produces, with `…` for each secret that `update` does not
+/// supply.
 #[must_use]
 pub fn edited_masked(
     stored: &MonitorSpec,
-    given: &v1::Monitor,
+    update: &v1::Monitor,
     mask: &[String],
 ) -> v1::MonitorSpec {
     // `edited` reports an invalid mask.
-    merged(stored, given, mask, &mut Problems::none()).1
+    merged(stored, update, mask, &mut Problems::none()).1
 }
 
 /// The name and specification after applying an update mask. Stored secrets are masked.
 fn merged(
     stored: &MonitorSpec,
-    given: &v1::Monitor,
+    update: &v1::Monitor,
     mask: &[String],
     problems: &mut Problems,
 ) -> (String, v1::MonitorSpec) {
@@ -128,9 +129,9 @@ fn merged(
         spec: Some(spec_to_edit(stored)),
         ..v1::Monitor::default()
     };
-    let paths = mask::paths(mask, &given.name, given.spec.is_some());
+    let paths = mask::paths(mask, &update.name, update.spec.is_some());
     let writable = ("vigilmon.v1.Monitor", &["name", "spec"][..]);
-    let after = mask::merge(writable, &before, given, &paths, problems);
+    let after = mask::merge(writable, &before, update, &paths, problems);
     let name = text(&after.name).unwrap_or(before.name);
     let mut spec = after.spec.unwrap_or_default();
     spec.kind = spec.kind.or(before.spec.and_then(|spec| spec.kind));
@@ -142,7 +143,7 @@ fn merged(
     (name, spec)
 }
 
-/// A stored monitor as somebody would give it, to be edited: secrets are masked, channels are ids.
+/// A stored monitor in request form, for editing: secrets masked, channels by ID.
 #[must_use]
 pub fn spec_to_edit(spec: &MonitorSpec) -> v1::MonitorSpec {
     let mut wire = spec_to_wire(spec, &|_| None);
@@ -150,7 +151,7 @@ pub fn spec_to_edit(spec: &MonitorSpec) -> v1::MonitorSpec {
     wire
 }
 
-/// Takes out what follows from other fields by default, so that it follows them still after an edit.
+/// Unsets defaults that depend on other fields, so that they are derived again after an edit.
 fn leave_open(wire: &mut v1::MonitorSpec, spec: &MonitorSpec) {
     if let (Some(WireKind::Http(wire)), Some(http)) = (&mut wire.kind, spec.kind.http())
         && http.follow_redirects == HttpSpec::default_redirects(&http.expect_status)
@@ -217,7 +218,6 @@ fn spec_to_wire(
     }
 }
 
-/// How a monitor stands.
 #[must_use]
 pub fn state_to_wire(monitor: MonitorId, spec: &MonitorSpec, view: &View) -> v1::MonitorState {
     v1::MonitorState {
@@ -257,7 +257,7 @@ fn region_to_wire(view: &RegionView) -> v1::RegionState {
     }
 }
 
-/// The word of a severity, if one is given.
+/// The name of a severity, or `None` if it is unspecified or unknown.
 pub fn severity_from_wire(field: &str, wire: i32, problems: &mut Problems) -> Option<String> {
     let severity = match v1::Severity::try_from(wire) {
         Ok(v1::Severity::Unspecified) => return None,

@@ -1,4 +1,4 @@
-//! Outcomes, reasons, phases and observations: shared by the agents' protocol and the public API.
+//! Converts outcomes, reasons, phases and observations for the agent protocol and the public API.
 
 use std::time::Duration;
 
@@ -10,21 +10,21 @@ use crate::v1;
 
 /// Longest address in an observation, in bytes.
 const ADDRESS_MAX: usize = 300;
-/// Most lines of assertions, and of redirects, in an observation.
+/// The maximum number of assertion lines, and of redirects, in an observation.
 const LINES_MAX: usize = 100;
 /// Longest line of an observation, in bytes.
 const LINE_MAX: usize = 2048;
 
-/// The outcome's word and reason as two fields of a message.
+/// Splits an outcome into its enum value and its reason.
 #[must_use]
 pub fn outcome_to_wire(outcome: &Outcome) -> (v1::Outcome, Option<v1::Reason>) {
     (outcome.kind().into(), outcome.reason().map(Into::into))
 }
 
-/// The outcome that two fields of `message` spell.
+/// Decodes the outcome and reason fields of `message`.
 ///
 /// # Errors
-/// The word is unknown, or the reason is absent, unknown or of no use.
+/// The outcome is unknown, or the reason is missing, unknown or invalid.
 pub fn outcome_from_wire(
     message: &'static str,
     outcome: i32,
@@ -44,10 +44,10 @@ pub fn outcome_from_wire(
     })
 }
 
-/// The outcome's word in a field of `message`.
+/// Decodes the outcome field of `message`.
 ///
 /// # Errors
-/// The word is unknown.
+/// The value is unspecified or unknown.
 pub fn kind_from_wire(message: &'static str, outcome: i32) -> Result<OutcomeKind, InvalidMessage> {
     match v1::Outcome::try_from(outcome) {
         Ok(v1::Outcome::Up) => Ok(OutcomeKind::Up),
@@ -122,15 +122,15 @@ impl From<v1::Phases> for Phases {
 }
 
 impl From<&Observation> for v1::Observation {
-    fn from(seen: &Observation) -> Self {
+    fn from(observation: &Observation) -> Self {
         Self {
-            status_code: seen.status_code.map(u32::from),
-            address: seen.address.clone(),
-            body_excerpt: seen.body_excerpt.clone(),
-            assertions: seen.assertions.clone(),
-            redirects: seen.redirects.clone(),
-            certificate_not_after: seen.certificate_not_after.map(timestamp),
-            hint: seen.hint.clone(),
+            status_code: observation.status_code.map(u32::from),
+            address: observation.address.clone(),
+            body_excerpt: observation.body_excerpt.clone(),
+            assertions: observation.assertions.clone(),
+            redirects: observation.redirects.clone(),
+            certificate_not_after: observation.certificate_not_after.map(timestamp),
+            hint: observation.hint.clone(),
         }
     }
 }

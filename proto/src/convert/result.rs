@@ -1,8 +1,8 @@
-//! Results and vote summaries on the agents' protocol.
+//! Converts the results and vote summaries of the agent protocol.
 //!
-//! Starts travel as ages, so both ends have them by their own clocks: `sent` is the sender's time
-//! when the message leaves, `received` the receiver's when it comes. Slots keep the agent's name
-//! for them: they are part of a result's key.
+//! Start times are sent as ages, so that each side uses its own clock: `sent` is the sender's time,
+//! and `received` the receiver's. Scheduled times are sent unchanged, because they are part of a
+//! result's key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,6 @@ use super::outcome::{outcome_from_wire, outcome_to_wire};
 use super::{InvalidMessage, duration, id_bytes, id16, micros, millis, timestamp};
 use crate::v1;
 
-/// A result on its way.
 #[must_use]
 pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
     let (outcome, reason) = outcome_to_wire(&result.outcome);
@@ -40,7 +39,7 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
         observation: result
             .observation
             .as_deref()
-            .map(|seen| Box::new(seen.into())),
+            .map(|details| Box::new(details.into())),
         certificate: result
             .certificate
             .as_ref()
@@ -55,10 +54,10 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
     }
 }
 
-/// A result as it came from `agent`.
+/// Decodes a result received from `agent`.
 ///
 /// # Errors
-/// A field is absent, unknown or malformed.
+/// A field is missing, unknown or malformed.
 pub fn result_from_wire(
     wire: v1::Result,
     agent: AgentId,
@@ -69,13 +68,13 @@ pub fn result_from_wire(
         .ok_or_else(|| InvalidMessage::absent("Result", "run"))?
     {
         v1::result::Run::SlotMs(slot) => Run::Slot(Time::from_millis(slot)),
-        v1::result::Run::Asked(asked) => Run::Asked {
-            nonce: asked.nonce,
-            n: asked.n,
+        v1::result::Run::Asked(on_demand) => Run::Asked {
+            nonce: on_demand.nonce,
+            n: on_demand.n,
         },
     };
     let observation = match wire.observation {
-        Some(seen) => Some(Box::new(Observation::try_from(*seen)?)),
+        Some(details) => Some(Box::new(Observation::try_from(*details)?)),
         None => None,
     };
     Ok(CheckResult {
@@ -157,7 +156,7 @@ impl TryFrom<v1::SummaryEntry> for SummaryEntry {
     }
 }
 
-/// A stored result as the public API answers it.
+/// A stored result for an API response.
 #[must_use]
 pub fn stored_to_wire(result: &CheckResult, region: &str) -> v1::CheckResult {
     let (outcome, reason) = outcome_to_wire(&result.outcome);

@@ -1,4 +1,4 @@
-//! Routes that come, and who hears of a monitor, as the public API explains it.
+//! Converts route requests to drafts, and routing explanations to responses.
 
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::incident::Scope;
@@ -13,10 +13,10 @@ use super::monitor::severity_from_wire;
 use super::{duration, span};
 use crate::v1;
 
-/// Most names of those that nobody hears of in one answer.
+/// The maximum number of unrouted names in a response.
 const UNHEARD_MAX: usize = 100;
 
-/// Those that nobody hears of, as they are answered; `None` where there are none.
+/// The unrouted monitors and heartbeats for a response, or `None` if there are none.
 #[must_use]
 pub fn unheard_to_wire(unheard: &Unheard) -> Option<v1::Unheard> {
     let names = unheard.names.iter().take(UNHEARD_MAX);
@@ -27,25 +27,25 @@ pub fn unheard_to_wire(unheard: &Unheard) -> Option<v1::Unheard> {
     })
 }
 
-/// An explanation as it is answered: channels and routes by name.
+/// A routing explanation for a response, with channels and routes by name.
 #[must_use]
-pub fn explanation_to_wire(one: &Explanation, routing: &Routing) -> v1::RouteExplanation {
+pub fn explanation_to_wire(explanation: &Explanation, routing: &Routing) -> v1::RouteExplanation {
     v1::RouteExplanation {
-        scope: v1::Scope::from(one.scope).into(),
-        severity: v1::Severity::from(one.severity).into(),
-        heard: one.heard.iter().map(|h| heard(h, routing)).collect(),
-        passed: one.passed.iter().map(|p| passed(p, routing)).collect(),
-        event: one.warning.unwrap_or_default().to_owned(),
+        scope: v1::Scope::from(explanation.scope).into(),
+        severity: v1::Severity::from(explanation.severity).into(),
+        heard: explanation.heard.iter().map(|h| heard(h, routing)).collect(),
+        passed: explanation.passed.iter().map(|p| passed(p, routing)).collect(),
+        event: explanation.warning.unwrap_or_default().to_owned(),
     }
 }
 
-fn heard(heard: &Heard, routing: &Routing) -> v1::HeardBy {
-    let channel = routing.channels.get(&heard.channel);
+fn heard(recipient: &Heard, routing: &Routing) -> v1::HeardBy {
+    let channel = routing.channels.get(&recipient.channel);
     v1::HeardBy {
-        channel: channel_name(heard.channel, routing),
-        after: heard.after.map(duration),
-        by: heard.by.iter().map(|by| picked_by(*by, routing)).collect(),
-        events: heard.events.clone(),
+        channel: channel_name(recipient.channel, routing),
+        after: recipient.after.map(duration),
+        by: recipient.by.iter().map(|by| picked_by(*by, routing)).collect(),
+        events: recipient.events.clone(),
         held: String::new(),
         disabled: channel.and_then(|c| c.disabled.clone()).unwrap_or_default(),
     }
@@ -67,13 +67,13 @@ fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
     }
 }
 
-fn passed(passed: &Passed, routing: &Routing) -> v1::PassedRoute {
-    let because = passed.because.iter().map(|because| v1::PassedBecause {
+fn passed(skipped: &Passed, routing: &Routing) -> v1::PassedRoute {
+    let because = skipped.because.iter().map(|because| v1::PassedBecause {
         matcher: because.matcher.to_owned(),
         text: because.text.clone(),
     });
     v1::PassedRoute {
-        route: route_name(passed.route, routing),
+        route: route_name(skipped.route, routing),
         because: because.collect(),
     }
 }
@@ -94,7 +94,7 @@ fn route_name(id: RouteId, routing: &Routing) -> String {
 /// The mask contains an unknown field.
 pub fn updated(
     stored: &v1::Route,
-    given: &v1::Route,
+    update: &v1::Route,
     mask: &[String],
 ) -> Result<v1::Route, Problems> {
     const FIELDS: &[&str] = &[
@@ -111,12 +111,12 @@ pub fn updated(
     super::mask::merge_flat(
         ("vigilmon.v1.Route", FIELDS),
         stored,
-        (&given.name, given),
+        (&update.name, update),
         mask,
     )
 }
 
-/// The draft that came. What has no form in a draft is noted.
+/// Converts a route to a draft, and adds conversion errors to `problems`.
 #[must_use]
 pub fn draft_from_wire(wire: v1::Route, problems: &mut Problems) -> RouteDraft {
     let severity = severities(&wire.severities, problems);

@@ -1,9 +1,9 @@
-//! What agents and the coordinator say to each other.
+//! Converts the messages between agents and the coordinator.
 //!
-//! A decoder takes the time of receipt: ages become starts by the receiver's clock. A message
-//! that cannot be read is refused whole and ends the session; two things are not: a result
-//! ([`batch_from_wire`] tells its number and goes on, or it would be sent for ever) and a monitor of
-//! the assignment, which is rejected by itself.
+//! Decoders take the time of receipt, to convert ages to times on the receiver's clock. An
+//! undecodable message ends the session, with two exceptions that are rejected individually: an
+//! assigned monitor, and a result. [`batch_from_wire`] reports the result's sequence number,
+//! because it would otherwise be resent forever.
 
 mod agent;
 mod assignment;

@@ -1,4 +1,4 @@
-//! Silences that come, and as they are answered.
+//! Converts silence requests to drafts, and stored silences to responses.
 
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
@@ -11,13 +11,13 @@ use super::route::{channel_name, severities};
 use super::{duration, span, timestamp};
 use crate::v1;
 
-/// Windows of an answer.
+/// The number of upcoming windows in a response.
 const NEXT: usize = 3;
 
-/// The draft that came.
+/// Converts a request to a draft.
 ///
 /// # Errors
-/// What has no form in a draft.
+/// A value cannot be represented in a draft.
 pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, Problems> {
     let mut problems = Problems::none();
     let matching = wire.r#match.unwrap_or_default();
@@ -34,7 +34,7 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
         at: wire.at,
         every: wire.every,
         cron: wire.cron,
-        span: wire.duration.map(|given| span(&given).unwrap_or_default()),
+        span: wire.duration.map(|value| span(&value).unwrap_or_default()),
         until: wire.until,
         time_zone: wire.time_zone,
     })
@@ -59,7 +59,7 @@ pub fn definition_from_wire(
         at: wire.at,
         every: wire.every,
         cron: wire.cron,
-        span: wire.duration.map(|given| span(&given).unwrap_or_default()),
+        span: wire.duration.map(|value| span(&value).unwrap_or_default()),
         until: wire.until,
         time_zone: wire.time_zone,
     }
@@ -93,14 +93,14 @@ pub fn definition_to_wire(
     }
 }
 
-/// A silence as it stands now.
+/// A silence for a response, with its state at `now`.
 #[must_use]
 pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::Silence {
     let window = |one: Window| v1::SilenceWindow {
         start_time: Some(timestamp(one.starts_at)),
         end_time: Some(timestamp(one.ends_at)),
     };
-    let ran_out = match silence.schedule {
+    let expired_at = match silence.schedule {
         Schedule::Once(only) => Some(only.ends_at).filter(|end| *end <= now),
         Schedule::Repeated { .. } => None,
     };
@@ -129,7 +129,7 @@ pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::S
         active: silence.holds_until(now).is_some(),
         creator: silence.created_by.clone(),
         create_time: Some(timestamp(silence.created_at)),
-        end_time: silence.ended_at.or(ran_out).map(timestamp),
+        end_time: silence.ended_at.or(expired_at).map(timestamp),
         matches_nothing: false,
         missing_monitors: Vec::new(),
     }

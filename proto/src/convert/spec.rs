@@ -23,10 +23,10 @@ pub(super) mod secrets;
 pub use crate::keys::check::{kind_draft_from_wire, kind_to_wire};
 pub use moved::moved_secrets;
 
-/// What stands in place of a secret.
+/// The placeholder for a secret.
 pub const MASK: &str = "…";
 
-/// Messages that carry a kind of check name it alike: `http`, or any other in one message.
+/// Converts the check `oneof` that several messages share: `http`, or `check` for all other types.
 macro_rules! carries_kind {
     ($($carrier:ty),*) => {$(
         impl From<WireKind> for $carrier {
@@ -52,10 +52,10 @@ macro_rules! carries_kind {
 
 carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 
-/// The kind that came, checked; `None` where this version does not know it.
+/// Decodes and validates a check. Returns `None` if this version does not know its type.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// The settings are invalid.
 pub(super) fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
     let mut problems = Problems::none();
     let Some(draft) = kind_draft_from_wire(wire, &mut problems) else {
@@ -70,15 +70,15 @@ pub(super) fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> 
     }
 }
 
-pub(crate) fn client_cert(own: &OwnCertificates) -> String {
-    let client = own.client.as_ref();
+pub(crate) fn client_cert(certificates: &OwnCertificates) -> String {
+    let client = certificates.client.as_ref();
     client
         .map(|client| client.certificate.clone())
         .unwrap_or_default()
 }
 
-pub(crate) fn client_key(own: &OwnCertificates) -> String {
-    let client = own.client.as_ref();
+pub(crate) fn client_key(certificates: &OwnCertificates) -> String {
+    let client = certificates.client.as_ref();
     client
         .map(|client| client.key.expose().to_owned())
         .unwrap_or_default()
@@ -134,15 +134,15 @@ pub(crate) fn optional_span(
     problems: &mut Problems,
 ) -> Option<Duration> {
     let wire = wire?;
-    let good = span(wire);
-    if good.is_none() {
+    let parsed = span(wire);
+    if parsed.is_none() {
         problems.add(
             field,
             "the duration is negative or has invalid nanoseconds",
             "",
         );
     }
-    good
+    parsed
 }
 
 pub(crate) fn spans(
@@ -188,7 +188,7 @@ pub(crate) fn headers_to_wire(headers: &[Header]) -> Vec<v1::Header> {
         .collect()
 }
 
-/// Credentials as a draft has them: `user:password`.
+/// Credentials in the draft format, `user:password`.
 pub(crate) fn basic(
     field: &str,
     wire: Option<&v1::BasicAuth>,

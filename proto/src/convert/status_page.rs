@@ -1,4 +1,4 @@
-//! Status pages between the public API and the domain.
+//! Converts status pages between API messages and domain types.
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
@@ -29,7 +29,7 @@ impl v1::StatusPage {
 /// The mask contains an unknown field.
 pub fn updated(
     stored: &v1::StatusPage,
-    given: &v1::StatusPage,
+    update: &v1::StatusPage,
     mask: &[String],
 ) -> Result<v1::StatusPage, Problems> {
     const FIELDS: &[&str] = &[
@@ -47,7 +47,7 @@ pub fn updated(
     let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.StatusPage", FIELDS),
         stored,
-        (&given.name, given),
+        (&update.name, update),
         mask,
     )?;
     if !mask.is_empty() {
@@ -86,8 +86,8 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
     }
 }
 
-/// A page as it is answered: monitors and heartbeats by the names that they have now. Its URL and posts are the
-/// caller's.
+/// A page for a response, with the current names of its monitors and heartbeats. The caller fills
+/// in the URL and posts.
 #[must_use]
 pub fn status_page_to_wire(
     page: &StatusPage,
@@ -123,7 +123,7 @@ pub fn status_page_to_wire(
     }
 }
 
-/// `[GROUP/]NAME[=PUBLIC NAME]`, without the public name where it is the inner one.
+/// `[GROUP/]NAME[=PUBLIC NAME]`. The public name is omitted if it equals the internal name.
 fn entry_text(entry: &PageEntry, name: &Name) -> String {
     let mut text = match entry.group.as_str() {
         "" => name.to_string(),
@@ -135,7 +135,6 @@ fn entry_text(entry: &PageEntry, name: &Name) -> String {
     text
 }
 
-/// A post as it is answered.
 #[must_use]
 pub fn post_to_wire(post: &Post) -> v1::StatusPagePost {
     v1::StatusPagePost {
@@ -146,7 +145,7 @@ pub fn post_to_wire(post: &Post) -> v1::StatusPagePost {
     }
 }
 
-/// How far a matter is, where that was said.
+/// Decodes a post's status. Returns `None` if it is unspecified or unknown.
 #[must_use]
 pub fn post_status(wire: i32) -> Option<PostStatus> {
     match v1::PostStatus::try_from(wire).ok()? {

@@ -23,7 +23,7 @@ const COLUMNS: [&str; 9] = [
     "maintenance_seconds",
 ];
 
-/// The uptime of a monitor or heartbeat in a span.
+/// The uptime of a monitor or heartbeat over a period.
 #[must_use]
 pub fn uptime_to_wire(id: MonitorId, name: &str, uptime: &Uptime) -> v1::Uptime {
     v1::Uptime {
@@ -40,7 +40,7 @@ pub fn uptime_to_wire(id: MonitorId, name: &str, uptime: &Uptime) -> v1::Uptime 
     }
 }
 
-/// The uptime of each of the spans that are shown everywhere.
+/// The uptime for each of the standard recent periods.
 #[must_use]
 pub fn lately_to_wire(uptimes: &[Uptime; LATELY.len()]) -> Vec<v1::RecentUptime> {
     let spans = LATELY.iter().zip(uptimes);

@@ -1,4 +1,4 @@
-//! The keys of channels, and of the regions beside them.
+//! The key tables of channels and regions.
 
 use vigilmon_common::notify::service::{self as services, Service, Setting, discord, slack};
 use vigilmon_common::with_services;
@@ -71,11 +71,9 @@ macro_rules! channel_table {
     };
 }
 
-/// Channels.
 pub static CHANNEL: Table<v1::Channel> = with_services!(channel_table);
 
-/// The kind `slack` of a channel.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static SLACK: Table<v1::Channel> = Table {
     what: slack::SLACK.what,
     keys: &[
@@ -84,8 +82,7 @@ pub static SLACK: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-/// The kind `discord` of a channel.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static DISCORD: Table<v1::Channel> = Table {
     what: discord::DISCORD.what,
     keys: &[
@@ -94,8 +91,7 @@ pub static DISCORD: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-/// The kind `webhook` of a channel.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static WEBHOOK: Table<v1::Channel> = Table {
     what: "a webhook channel",
     keys: &[
@@ -112,8 +108,7 @@ pub static WEBHOOK: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-/// The kind `email` of a channel.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static EMAIL: Table<v1::Channel> = Table {
     what: "an email channel",
     keys: &[
@@ -129,8 +124,7 @@ static INBOX: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-/// Regions.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static REGION: Table<v1::Region> = Table {
     what: "a region",
     keys: &[
@@ -151,7 +145,7 @@ const fn setting(setting: &Setting, field: Field<v1::Channel, String>) -> Key<v1
         key(setting.name, value, setting.help).flag_with_help(setting.flag, setting.flag_help);
     key.required = setting.is_required;
     key.also = hyphenated(setting.name, setting.flag);
-    // The numbers of Telegram's groups are negative.
+    // Telegram group IDs are negative.
     if setting.is_secret {
         key
     } else {
@@ -187,21 +181,21 @@ const fn hyphenated(name: &str, flag: &'static str) -> Option<&'static str> {
     None
 }
 
-fn service_of<'a>(channel: &'a v1::Channel, of: &Service) -> Option<&'a v1::ServiceChannel> {
+fn service_of<'a>(channel: &'a v1::Channel, definition: &Service) -> Option<&'a v1::ServiceChannel> {
     match &channel.kind {
-        Some(ChannelKind::Service(service)) if service.name == of.name => Some(service),
+        Some(ChannelKind::Service(service)) if service.name == definition.name => Some(service),
         _ => None,
     }
 }
 
-fn get<'a>(channel: &'a v1::Channel, of: &Service, setting: &str) -> Option<&'a String> {
-    service_of(channel, of)?.settings.get(setting)
+fn get<'a>(channel: &'a v1::Channel, definition: &Service, setting: &str) -> Option<&'a String> {
+    service_of(channel, definition)?.settings.get(setting)
 }
 
 /// Changes the channel's type to this service, and sets a setting.
-fn set(channel: &mut v1::Channel, of: &Service, setting: Option<(&str, String)>) {
-    let mut service = service_of(channel, of).cloned().unwrap_or_default();
-    of.name.clone_into(&mut service.name);
+fn set(channel: &mut v1::Channel, definition: &Service, setting: Option<(&str, String)>) {
+    let mut service = service_of(channel, definition).cloned().unwrap_or_default();
+    definition.name.clone_into(&mut service.name);
     service
         .settings
         .extend(setting.map(|(name, value)| (name.to_owned(), value)));

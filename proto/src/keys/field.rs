@@ -1,25 +1,25 @@
-//! How a key reaches its field in a message of the public API.
+//! Accessors that map a key to its field in an API message.
 
-/// A field of the message `M`, or of the part that one case of a `oneof` in it holds.
+/// A field of the message `M`, or of a message in one of its `oneof` cases.
 pub struct Field<M, T> {
-    /// Its name in an update mask.
+    /// The path in an update mask.
     pub path: &'static str,
-    /// What it is; nothing where it is absent, or where the `oneof` holds something else.
+    /// Returns `None` if the field is absent or the `oneof` holds another case.
     pub get: fn(&M) -> Option<&T>,
-    /// Sets it, and with it the case of the `oneof`.
+    /// Sets the field and selects its `oneof` case.
     pub set: fn(&mut M, T),
 }
 
 /// One case of a `oneof` of the message `M`.
 pub struct Case<M> {
-    /// Whether the `oneof` holds it.
+    /// Whether this case is selected.
     pub is: fn(&M) -> bool,
-    /// Makes the `oneof` hold it, empty where it held something else.
+    /// Selects this case, with an empty message unless it was already selected.
     pub choose: fn(&mut M),
 }
 
-/// `field!(v1::Route, to)`, or `field!(v1::Channel, kind: v1::channel::Kind::Slack, "slack", url)`; of a `oneof` in
-/// that part `field!(…, "check", kind: v1::check_kind::Kind::Tcp, "tcp", send)`.
+/// `field!(v1::Route, to)`, or `field!(v1::Channel, kind: v1::channel::Kind::Slack, "slack", url)`.
+/// For a nested `oneof`: `field!(…, "check", kind: v1::check_kind::Kind::Tcp, "tcp", send)`.
 macro_rules! field {
     ($message:ty, $name:ident) => {
         $crate::keys::Field::<$message, _> {
@@ -73,8 +73,8 @@ macro_rules! field {
     };
 }
 
-/// `case!(v1::Channel, kind: v1::channel::Kind::Slack)`; of a `oneof` in that part, whose other fields stay,
-/// `case!(…, kind: v1::check_kind::Kind::Tcp)`.
+/// `case!(v1::Channel, kind: v1::channel::Kind::Slack)`. For a nested `oneof`, whose sibling fields
+/// are kept: `case!(…, kind: v1::check_kind::Kind::Tcp)`.
 macro_rules! case {
     ($message:ty, $oneof:ident: $case:path) => {
         $crate::keys::Case::<$message> {

@@ -19,8 +19,7 @@ macro_rules! cron {
     };
 }
 
-/// Heartbeats.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
     what: "a heartbeat",
     keys: &[

@@ -1,8 +1,8 @@
-//! The keys of everything that users configure, a row each: its name in files, what may stand at it, the field
-//! of the public API that it sets, its help, and its flag.
+//! Tables of all configuration keys. Each row defines a key's name in files, value type, API field,
+//! help text and flag.
 //!
-//! The flags of the command line, the reading and checking of files, `export` and the JSON Schema, and the forms of
-//! the dashboard all go by these tables. To add a key, add a row.
+//! CLI flags, file parsing and validation, `export`, the JSON Schema and the dashboard's forms are
+//! all derived from these tables. To add a key, add a row.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,7 @@ pub use route::{MATCH, ROUTE, STEP};
 pub use silence::{MAINTENANCE, SILENCE};
 pub use status_page::STATUS_PAGE;
 
-/// The lists of a configuration file, and what each of them is.
+/// The top-level lists of a configuration file, with their descriptions.
 pub const LISTS: [(&str, &str); 8] = [
     ("regions", "Regions from which agents run checks"),
     ("channels", "Notification channels"),
@@ -44,28 +44,26 @@ pub const LISTS: [(&str, &str); 8] = [
 
 /// A map with known keys, which sets fields of the message `M`.
 pub struct Table<M: 'static> {
-    /// What it describes: `a monitor`.
+    /// The described object, with its article: `a monitor`.
     pub what: &'static str,
-    /// In the order in which they are written.
+    /// In output order.
     pub keys: &'static [Key<M>],
-    /// Keys of which exactly one is given, where there is such a rule.
     pub one_of: Option<OneOf>,
 }
 
-/// Keys of which exactly one is given.
+/// A group of keys of which exactly one must be specified.
 pub struct OneOf {
-    /// Their names.
     pub keys: &'static [&'static str],
-    /// What each of them is: `type`.
+    /// The term for a key of this group in error messages: `type`.
     pub noun: &'static str,
-    /// What to do where two are given.
+    /// The hint shown if several are specified.
     pub remedy: &'static str,
-    /// Other keys, each with the one of these that it belongs to.
+    /// Dependent keys, each with the group member that it belongs to.
     pub parts: &'static [(&'static str, &'static str)],
 }
 
 impl OneOf {
-    /// A monitor and a channel have one kind.
+    /// The rule that a monitor or channel has exactly one type.
     const fn kind(keys: &'static [&'static str]) -> Self {
         Self {
             keys,
@@ -76,21 +74,18 @@ impl OneOf {
     }
 }
 
-/// A key of a map.
+/// A configuration key.
 pub struct Key<M: 'static> {
-    /// Its name in files.
+    /// The name in configuration files.
     pub name: &'static str,
-    /// Another name that is taken for it.
+    /// An accepted alias.
     pub also: Option<&'static str>,
-    /// What may stand at it.
     pub value: ValueType<M>,
-    /// Whether an object without it is refused.
     pub required: bool,
-    /// Its description in the reference, the JSON Schema and forms.
+    /// The description in the reference, the JSON Schema and forms.
     pub help: &'static str,
-    /// The flag that sets the same.
     pub flag: Option<Flag>,
-    /// What `export` leaves out, since it is so without being said.
+    /// The default value, which `export` omits.
     pub default: fn(&M) -> &'static str,
     /// How a text value is read and masked.
     pub syntax: Syntax,
@@ -100,83 +95,83 @@ pub struct Key<M: 'static> {
     default_text: Option<&'static str>,
 }
 
-/// A flag that sets the same as its key.
+/// The CLI flag for a key.
 pub struct Flag {
     /// As help shows it: `--every <DURATION>`.
     usage: &'static str,
-    /// What it says, for the command line.
     pub help: &'static str,
     /// Whether its value may begin with `-`.
     pub allows_hyphen: bool,
 }
 
-/// What may stand at a key, and the field that it sets.
+/// The type of a key's value, and the field that it sets.
 pub enum ValueType<M: 'static> {
-    /// The name of the object, which is no field of `M`.
+    /// The name of the object, which is not a field of `M`.
     Name,
-    /// One line or more of text.
+    /// A string of one or more lines.
     Text(Field<M, String>),
-    /// As text; its flag also reads a file.
+    /// A string whose flag can also read a file.
     Body(Field<M, String>),
-    /// As a body; `keep` stands for what is stored.
+    /// A secret `Body`. `keep` retains the stored value.
     SecretBody(Field<M, String>),
-    /// A picture as a `data:` URL; flags and files name the file.
+    /// An image as a `data:` URL. Flags and configuration files specify a path.
     Image(Field<M, String>),
-    /// Certificates as PEM; flags and files name the file.
+    /// PEM certificates. Flags and configuration files specify a path.
     Certificates(Field<M, String>),
-    /// A private key as PEM; flags and files name the file. A secret.
+    /// A secret PEM private key. Flags and configuration files specify a path.
     PrivateKey(Field<M, String>),
-    /// As text; a flag without a value is a variable that was not set.
+    /// A time zone name. An empty flag value, as from an unset shell variable, is rejected.
     TimeZone(Field<M, String>),
-    /// As text; `keep` stands for what is stored.
+    /// A secret string. `keep` retains the stored value.
     Secret(Field<M, String>),
     /// `user:password`; a secret.
     Basic(Field<M, v1::BasicAuth>),
-    /// One of these words.
+    /// An enum value.
     Word(&'static Words, Field<M, i32>),
-    /// One of these words or a list of them.
+    /// An enum value or a list of them.
     Words(&'static Words, Field<M, Vec<i32>>),
-    /// The words of [`vigilmon_common::notify::channel::event`], one or a list.
+    /// One or more event names from [`vigilmon_common::notify::channel::event`].
     Events(Field<M, Vec<String>>),
     /// Such as `30s`.
     Duration(Field<M, prost_types::Duration>),
     /// A duration or a list of them.
     Durations(Field<M, Vec<prost_types::Duration>>),
-    /// A whole number.
+    /// A non-negative integer.
     Count(Field<M, u32>),
-    /// `true` or `false`.
+    /// A boolean.
     Truth(Field<M, bool>),
-    /// A text or a list of them.
+    /// A string or a list of strings.
     Texts(Field<M, Vec<String>>),
-    /// As texts, but without commas: these stand between them in a flag.
+    /// Like `Texts`, but without commas, which separate the values in a flag.
     Names(Field<M, Vec<String>>),
-    /// As names; an edit cannot take all of them away.
+    /// Like `Names`, but an edit cannot remove all of them.
     Regions(Field<M, Vec<String>>),
-    /// A text or a list of them, joined by commas.
+    /// A string or a list of strings, joined by commas.
     Joined(Field<M, String>),
-    /// A map of texts; also `key=value` or a list of such.
+    /// A map of strings, or one or more `key=value` strings.
     Labels(Field<M, HashMap<String, String>>),
-    /// A map of texts; also `Name: value` or a list of such. `keep` stands for a stored secret.
+    /// A map of strings, or one or more `Name: value` strings. `keep` retains a stored secret.
     RequestHeaders(Field<M, Vec<v1::Header>>),
-    /// As headers of a request, but without secrets.
+    /// Response headers. Like `RequestHeaders`, but without secrets.
     AnswerHeaders(Field<M, Vec<v1::Header>>),
-    /// A list of steps, each a map with the keys of [`STEP`].
+    /// A list of escalation steps, each a map with the keys of [`STEP`].
     Steps(Field<M, Vec<v1::RouteStep>>),
     /// A map with known keys.
     Map(&'static Table<M>),
-    /// As a map; that it is there says what kind of thing `M` is.
+    /// A map whose presence selects the check or channel type.
     Kind(&'static Table<M>, Case<M>),
 }
 
-/// Words that stand for the numbers of an enum.
+/// The names of an enum's values.
 pub struct Words {
-    /// What each of them is: `severity`.
+    /// The term for a value in error messages: `severity`.
     pub noun: &'static str,
-    /// Each with its number, in the order in which they are offered.
+    /// Names and numbers, in display order.
     pub all: &'static [(&'static str, i32)],
-    /// What flags take too, without being offered.
+    /// Values that are accepted but not displayed.
     pub unlisted: &'static [(&'static str, i32)],
-    /// What to write instead of a wrong one. Without it clap refuses that, and help lists the words.
+    /// The hint for an invalid value. If `None`, clap rejects invalid values and help lists the
+    /// valid ones.
     pub remedy: Option<&'static str>,
 }
 
@@ -191,36 +186,36 @@ static SEVERITIES: Words = Words {
     remedy: Some("use critical, warning or info"),
 };
 
-/// The flag of the key that a path such as `http.method` names, in whichever object.
+/// Finds the flag for a key path such as `http.method`, in any resource type.
 #[must_use]
 pub fn flag_of(path: &str) -> Option<&'static Flag> {
-    let watched = MONITOR.flag(path).or_else(|| HEARTBEAT.flag(path));
-    let told = || CHANNEL.flag(path).or_else(|| ROUTE.flag(path));
-    // Matchers take `monitors` for `monitor`, which is its name on a status page.
-    let shown = || STATUS_PAGE.flag(path).or_else(|| MATCH.flag(path));
-    watched.or_else(told).or_else(shown)
+    let in_monitors = MONITOR.flag(path).or_else(|| HEARTBEAT.flag(path));
+    let in_routing = || CHANNEL.flag(path).or_else(|| ROUTE.flag(path));
+    // Status pages come first, because their `monitors` key is also an alias in matchers.
+    let in_page_or_matcher = || STATUS_PAGE.flag(path).or_else(|| MATCH.flag(path));
+    in_monitors.or_else(in_routing).or_else(in_page_or_matcher)
 }
 
-/// A text for who has no flags: one that sets a key is called as the key is, `json` for `--json`.
+/// Replaces flags with key names (`--json` with `json`), for messages shown outside the CLI.
 #[must_use]
 pub fn without_flags(text: &str) -> String {
     let is_ours = |id: &str| {
-        let watched = MONITOR.has_flag(id) || HEARTBEAT.has_flag(id);
-        watched || CHANNEL.has_flag(id) || ROUTE.has_flag(id)
+        let in_monitors = MONITOR.has_flag(id) || HEARTBEAT.has_flag(id);
+        in_monitors || CHANNEL.has_flag(id) || ROUTE.has_flag(id)
     };
-    let mut written = String::new();
+    let mut output = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("--") {
         let end = after.find(|c: char| !c.is_ascii_lowercase() && c != '-');
         let (id, after) = after.split_at(end.unwrap_or(after.len()));
-        written.push_str(before);
+        output.push_str(before);
         match is_ours(id) {
-            true => written.push_str(&id.replace('-', "_")),
-            false => written.extend(["--", id]),
+            true => output.push_str(&id.replace('-', "_")),
+            false => output.extend(["--", id]),
         }
         rest = after;
     }
-    written + rest
+    output + rest
 }
 
 /// A remedy without its closing note on the flag that clears a stored value. `None` if it has none.
@@ -247,7 +242,7 @@ impl<M: 'static> Table<M> {
         }
     }
 
-    /// What it describes, without the article: `monitor`.
+    /// The described object, without its article: `monitor`.
     #[must_use]
     pub fn noun(&self) -> &'static str {
         self.what
@@ -261,7 +256,7 @@ impl<M: 'static> Table<M> {
         self.keys.iter().map(|key| key.name).collect()
     }
 
-    /// The key of this name.
+    /// Looks up a key by name or alias.
     #[must_use]
     pub fn key(&self, name: &str) -> Option<&'static Key<M>> {
         let named = |key: &&Key<M>| key.name == name || key.also == Some(name);
@@ -270,7 +265,7 @@ impl<M: 'static> Table<M> {
 }
 
 impl<M: 'static> ValueType<M> {
-    /// Whether it is a list that a single text or duration may stand for.
+    /// Whether this is a list type that also accepts a single value.
     #[must_use]
     pub const fn is_list(&self) -> bool {
         matches!(
@@ -285,7 +280,7 @@ impl<M: 'static> ValueType<M> {
         )
     }
 
-    /// Whether it is a map of texts, or a list of pairs.
+    /// Whether this is a map of strings or a list of pairs.
     #[must_use]
     pub const fn is_pairs(&self) -> bool {
         matches!(
@@ -372,7 +367,7 @@ impl<M: 'static> Key<M> {
 }
 
 impl Flag {
-    /// `--every`.
+    /// The name with its dashes: `--every`.
     #[must_use]
     pub fn name(&self) -> &'static str {
         self.usage
@@ -380,13 +375,13 @@ impl Flag {
             .map_or(self.usage, |(name, _)| name)
     }
 
-    /// `every`.
+    /// The name without its dashes: `every`.
     #[must_use]
     pub fn id(&self) -> &'static str {
         self.name().trim_start_matches('-')
     }
 
-    /// `DURATION`.
+    /// The value placeholder: `DURATION`.
     #[must_use]
     pub fn value_name(&self) -> &'static str {
         let value = self.usage.split_once(" <").map_or("", |(_, value)| value);
@@ -395,7 +390,7 @@ impl Flag {
 }
 
 impl Words {
-    /// The number of a word, in any case.
+    /// The enum number for a name, ignoring case.
     #[must_use]
     pub fn number(&self, word: &str) -> Option<i32> {
         let mut all = self.all.iter().chain(self.unlisted);
@@ -403,7 +398,7 @@ impl Words {
         found.map(|(_, number)| *number)
     }
 
-    /// The word of a number; empty where it has none.
+    /// The name for an enum number, or an empty string if it is unknown.
     #[must_use]
     pub fn word(&self, number: i32) -> &'static str {
         let mut all = self.all.iter().chain(self.unlisted);
@@ -411,7 +406,7 @@ impl Words {
         found.map_or("", |(word, _)| word)
     }
 
-    /// All words that are offered.
+    /// All displayed names.
     #[must_use]
     pub fn list(&self) -> Vec<&'static str> {
         self.all.iter().map(|(word, _)| *word).collect()

@@ -12,8 +12,7 @@ macro_rules! spec {
     };
 }
 
-/// Monitors.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static MONITOR: Table<v1::MonitorSpec> = Table {
     what: "a monitor",
     keys: &[

@@ -11,8 +11,7 @@ macro_rules! route {
     };
 }
 
-/// Routes.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static ROUTE: Table<v1::Route> = Table {
     what: "a route",
     keys: &[
@@ -33,8 +32,8 @@ pub static ROUTE: Table<v1::Route> = Table {
     one_of: None,
 };
 
-/// What a route takes.
-#[rustfmt::skip] // a row or two a key
+/// The match conditions of a route.
+#[rustfmt::skip] // one or two lines per key
 pub static MATCH: Table<v1::Route> = Table {
     what: "a route matcher",
     keys: &[
@@ -57,8 +56,8 @@ pub static MATCH: Table<v1::Route> = Table {
     one_of: None,
 };
 
-/// Steps of a route.
-#[rustfmt::skip] // a row or two a key
+/// An escalation step of a route.
+#[rustfmt::skip] // one or two lines per key
 pub static STEP: Table<v1::RouteStep> = Table {
     what: "an escalation step",
     keys: &[
@@ -77,7 +76,7 @@ static SCOPES: Words = Words {
         ("global", v1::Scope::Global as i32),
         ("regional", v1::Scope::Regional as i32),
     ],
-    // Routes of system incidents are told by their events; the first release took this too.
+    // Routes select system incidents by event, but the first release also accepted this scope.
     unlisted: &[("system", v1::Scope::System as i32)],
     remedy: Some("use global or regional"),
 };

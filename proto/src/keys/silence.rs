@@ -40,7 +40,6 @@ macro_rules! table {
     };
 }
 
-/// Silences.
 pub static SILENCE: Table<v1::SilenceDefinition> = table!(
     "a silence",
     key(
@@ -51,7 +50,6 @@ pub static SILENCE: Table<v1::SilenceDefinition> = table!(
     "Not allowed: only maintenance windows appear on status pages"
 );
 
-/// Maintenance windows.
 pub static MAINTENANCE: Table<v1::SilenceDefinition> = table!(
     "a maintenance window",
     name(),

@@ -11,8 +11,7 @@ macro_rules! page {
     };
 }
 
-/// Status pages.
-#[rustfmt::skip] // a row or two a key
+#[rustfmt::skip] // one or two lines per key
 pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
     what: "a status page",
     keys: &[

@@ -1,6 +1,6 @@
-//! Values of keys as texts: what flags and forms give, and what forms show.
+//! Parses and formats key values as strings, for flags and forms.
 //!
-//! What is wrong with a text is said without the flag or field that it stands at: only its reader knows that.
+//! Errors do not mention the flag or form field, which only the caller knows.
 
 use std::collections::HashMap;
 
@@ -9,15 +9,14 @@ use vigilmon_common::{duration, scalar, text};
 use super::{Field, Key, Syntax, ValueType, Words};
 use crate::{convert, v1};
 
-/// So much of a text that cannot be read is repeated, in characters.
+/// The maximum number of characters of an invalid value that an error quotes.
 const REPEATED: usize = 40;
 
-/// A text that is no value of its key.
+/// A parse error for a key's value.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Unreadable {
-    /// What is wrong with it.
     pub message: String,
-    /// What to write; empty where the message says it.
+    /// How to fix the value. Empty if the message is sufficient.
     pub remedy: &'static str,
 }
 
@@ -28,10 +27,10 @@ impl Unreadable {
     }
 }
 
-/// The number that a word stands for.
+/// Parses an enum value to its number.
 ///
 /// # Errors
-/// It is none of them.
+/// The value is unknown.
 pub fn word(words: &Words, text: &str) -> Result<i32, Unreadable> {
     words.number(text).ok_or_else(|| {
         let message = format!("`{text}` is not a valid {}", words.noun);
@@ -39,10 +38,10 @@ pub fn word(words: &Words, text: &str) -> Result<i32, Unreadable> {
     })
 }
 
-/// A label of the form `key=value`.
+/// Parses a label of the form `key=value`.
 ///
 /// # Errors
-/// It has no `=`.
+/// The `=` is missing.
 pub fn label(text: &str) -> Result<(String, String), Unreadable> {
     match text.split_once('=') {
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
@@ -53,10 +52,10 @@ pub fn label(text: &str) -> Result<(String, String), Unreadable> {
     }
 }
 
-/// A header of the form `Name: value`, neither with blanks around it.
+/// Parses a header of the form `Name: value`, and trims both parts.
 ///
 /// # Errors
-/// It has no `:`.
+/// The `:` is missing.
 pub fn header(text: &str) -> Result<v1::Header, Unreadable> {
     match text.split_once(':') {
         Some((name, value)) => Ok(v1::Header {
@@ -89,10 +88,10 @@ pub fn basic(text: &str) -> Result<v1::BasicAuth, Unreadable> {
     }
 }
 
-/// A step of a route, of the form `5m=CHANNEL,CHANNEL`.
+/// Parses an escalation step of the form `5m=CHANNEL,CHANNEL`.
 ///
 /// # Errors
-/// It has no `=`, or what stands before that is no duration.
+/// The `=` is missing, or the duration is invalid.
 pub fn step(text: &str) -> Result<v1::RouteStep, Unreadable> {
     const WRITE: &str = "use 5m=CHANNEL";
     let (after, to) = text
@@ -107,8 +106,8 @@ pub fn step(text: &str) -> Result<v1::RouteStep, Unreadable> {
 }
 
 impl<M: 'static> Key<M> {
-    /// What stands at the key in a message, a text for each value of a list; none where nothing does.
-    /// [`Self::read`] takes them.
+    /// Formats the key's value in `message` as [`Self::read`] accepts it: one string per list
+    /// element, and none if the key is unset.
     #[must_use]
     pub fn texts(&self, message: &M) -> Vec<String> {
         let texts: Option<Vec<String>> = match &self.value {
@@ -141,8 +140,8 @@ impl<M: 'static> Key<M> {
             }
             ValueType::Count(field) => (field.get)(message).map(|count| vec![count.to_string()]),
             ValueType::Truth(field) => (field.get)(message)
-                .filter(|truth| **truth)
-                .map(|truth| vec![truth.to_string()]),
+                .filter(|boolean| **boolean)
+                .map(|boolean| vec![boolean.to_string()]),
             ValueType::Texts(field)
             | ValueType::Names(field)
             | ValueType::Regions(field)
@@ -171,13 +170,13 @@ impl<M: 'static> Key<M> {
         texts
     }
 
-    /// Sets in a message what these texts say, one for each value of a list. What cannot be read is
-    /// left out; where there is no text, nothing is set.
+    /// Parses `texts`, one per list element, into `message`. Skips invalid values and returns their
+    /// errors. Sets nothing if `texts` is empty.
     pub fn read(&self, texts: &[String], message: &mut M) -> Vec<Unreadable> {
         let Some(first) = texts.first() else {
             return Vec::new();
         };
-        let mut reading = Reading {
+        let mut parser = Reading {
             message,
             wrong: Vec::new(),
         };
@@ -187,24 +186,24 @@ impl<M: 'static> Key<M> {
             | ValueType::Certificates(field)
             | ValueType::PrivateKey(field)
             | ValueType::TimeZone(field) => {
-                reading.set(field, Ok(first.trim().to_owned()));
+                parser.set(field, Ok(first.trim().to_owned()));
             }
             ValueType::Body(field) | ValueType::SecretBody(field) => {
-                reading.set(field, Ok(first.clone()))
+                parser.set(field, Ok(first.clone()))
             }
             ValueType::Secret(field) if self.syntax == Syntax::Password => {
-                reading.set(field, Ok(first.clone()));
+                parser.set(field, Ok(first.clone()));
             }
             ValueType::Secret(field) => {
                 let value = text::value(first);
-                reading.set(field, Ok(value.unwrap_or(first).to_owned()));
+                parser.set(field, Ok(value.unwrap_or(first).to_owned()));
             }
-            ValueType::Joined(field) => reading.set(field, Ok(texts.join(","))),
-            ValueType::Basic(field) => reading.set(field, basic(first)),
-            ValueType::Word(words, field) => reading.set(field, word(words, first)),
-            ValueType::Words(words, field) => reading.each(field, texts, |text| word(words, text)),
-            ValueType::Duration(field) => reading.set(field, read_span(first)),
-            ValueType::Durations(field) => reading.each(field, texts, read_span),
+            ValueType::Joined(field) => parser.set(field, Ok(texts.join(","))),
+            ValueType::Basic(field) => parser.set(field, basic(first)),
+            ValueType::Word(words, field) => parser.set(field, word(words, first)),
+            ValueType::Words(words, field) => parser.each(field, texts, |text| word(words, text)),
+            ValueType::Duration(field) => parser.set(field, read_span(first)),
+            ValueType::Durations(field) => parser.each(field, texts, read_span),
             ValueType::Count(field) => {
                 let count = scalar::count(first).ok_or_else(|| {
                     Unreadable::new(
@@ -212,32 +211,32 @@ impl<M: 'static> Key<M> {
                         "use a number such as 3",
                     )
                 });
-                reading.set(field, count);
+                parser.set(field, count);
             }
             ValueType::Truth(field) => {
-                let truth = scalar::truth(first);
-                reading.set(
+                let boolean = scalar::truth(first);
+                parser.set(
                     field,
-                    truth.map_err(|error| Unreadable::new(error.to_string(), "")),
+                    boolean.map_err(|error| Unreadable::new(error.to_string(), "")),
                 );
             }
-            ValueType::Texts(field) => reading.set(field, Ok(texts.to_vec())),
+            ValueType::Texts(field) => parser.set(field, Ok(texts.to_vec())),
             ValueType::Names(field) | ValueType::Regions(field) | ValueType::Events(field) => {
                 let names = texts.iter().map(|name| name.trim().to_owned());
-                reading.set(field, Ok(names.collect()));
+                parser.set(field, Ok(names.collect()));
             }
-            ValueType::Labels(field) => reading.labels(field, texts),
+            ValueType::Labels(field) => parser.labels(field, texts),
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
-                reading.each(field, texts, header);
+                parser.each(field, texts, header);
             }
-            ValueType::Steps(field) => reading.each(field, texts, step),
+            ValueType::Steps(field) => parser.each(field, texts, step),
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
         }
-        reading.wrong
+        parser.wrong
     }
 }
 
-/// A message that is filled, and what could not be read for it.
+/// A message that is being filled in, and the parse errors so far.
 struct Reading<'a, M> {
     message: &'a mut M,
     wrong: Vec<Unreadable>,
@@ -247,7 +246,7 @@ impl<M> Reading<'_, M> {
     fn set<T>(&mut self, field: &Field<M, T>, read: Result<T, Unreadable>) {
         match read {
             Ok(value) => (field.set)(self.message, value),
-            Err(wrong) => self.wrong.push(wrong),
+            Err(error) => self.wrong.push(error),
         }
     }
 
@@ -259,7 +258,7 @@ impl<M> Reading<'_, M> {
     ) {
         let read = texts.iter().filter_map(|text| {
             let one = read(text);
-            one.map_err(|wrong| self.wrong.push(wrong)).ok()
+            one.map_err(|error| self.wrong.push(error)).ok()
         });
         let values = read.collect();
         (field.set)(self.message, values);
@@ -270,8 +269,8 @@ impl<M> Reading<'_, M> {
         for text in texts {
             let (key, value) = match label(text) {
                 Ok(label) => label,
-                Err(wrong) => {
-                    self.wrong.push(wrong);
+                Err(error) => {
+                    self.wrong.push(error);
                     continue;
                 }
             };
@@ -373,18 +372,18 @@ mod tests {
             let key = MONITOR.key(key).unwrap();
             let texts: Vec<String> = texts.iter().map(|text| (*text).to_owned()).collect();
             let mut spec = v1::MonitorSpec::default();
-            let wrong = key.read(&texts, &mut spec);
-            let wrong: Vec<String> = wrong.into_iter().map(|one| one.message).collect();
-            (wrong, spec)
+            let error = key.read(&texts, &mut spec);
+            let error: Vec<String> = error.into_iter().map(|one| one.message).collect();
+            (error, spec)
         };
-        let (wrong, spec) = read("every", &["soon"]);
+        let (error, spec) = read("every", &["soon"]);
         assert!(
-            wrong[0].contains("`soon` is not a valid duration"),
-            "{wrong:?}"
+            error[0].contains("`soon` is not a valid duration"),
+            "{error:?}"
         );
         assert_eq!(spec.interval, None);
-        let (wrong, spec) = read("labels", &["team", "a=1", " a = 2"]);
-        assert_eq!(wrong, ["`team` has no `=`", "`a` is specified twice"]);
+        let (error, spec) = read("labels", &["team", "a=1", " a = 2"]);
+        assert_eq!(error, ["`team` has no `=`", "`a` is specified twice"]);
         assert_eq!(spec.labels["a"], "2");
         assert_eq!(
             read("failures", &["some"]).0,

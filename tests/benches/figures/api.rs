@@ -1,4 +1,4 @@
-//! The public API over gRPC, as any client uses it.
+//! A gRPC client for the public API.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! A burst of pings, as jobs send them: each by a connection of its own, once, and all of them at
-//! the same full minute.
+//! A burst of pings as cron jobs send them: one per connection, all at the start of the same
+//! minute.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

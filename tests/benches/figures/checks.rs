@@ -1,10 +1,9 @@
-//! Checks by one agent, beside the same checks by plain blocking sockets and by blackbox_exporter.
+//! The CPU cost of checks in one agent, compared with plain blocking sockets and blackbox_exporter.
 //!
-//! Each opens a connection of its own to nginx on 16 addresses of loopback and reads a short
-//! answer. The three take turns at the same pace, so that none is slowed by another. What counts is
-//! the CPU time of each by itself: for the agent that includes the delivery of its results to a
-//! coordinator, but not the coordinator. `VIGILMON_BENCH_SECONDS` says for how long the agent is
-//! measured.
+//! Each check opens a new connection to nginx on one of 16 loopback addresses and reads a short
+//! response. The three run one after another at the same rate, so that they do not interfere. The
+//! agent's CPU time includes delivering its results, but not the coordinator's work.
+//! `VIGILMON_BENCH_SECONDS` sets how long the agent is measured.
 
 mod agent;
 mod exporter;

@@ -1,4 +1,5 @@
-//! PostgreSQL beside the embedded stores, forwarded pings beside direct ones, and the time of a take-over.
+//! Compares PostgreSQL with the embedded stores and forwarded pings with direct ones, and measures
+//! the failover time.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! What it costs to decide on a result, beside what it costs to decode it.
+//! The cost of evaluating a result, compared with decoding it.
 
 use std::hint::black_box;
 use std::sync::Arc;

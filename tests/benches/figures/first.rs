@@ -1,4 +1,4 @@
-//! From `vigilmon up` in an empty folder to the first result of a new monitor.
+//! The time from `vigilmon up` in an empty directory to the first result of a new monitor.
 
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
-//! Heartbeats: many of them at rest, pings as fast as they are answered, and a burst at a full
-//! minute that a power cut follows.
+//! The cost of idle heartbeats, the maximum ping throughput, and a burst of pings followed by a
+//! crash.
 //!
-//! `VIGILMON_BENCH_HEARTBEATS` makes it smaller; half of them expect a ping every minute.
+//! `VIGILMON_BENCH_HEARTBEATS` sets the number of heartbeats. Half of them expect a ping every
+//! minute.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};

@@ -1,7 +1,7 @@
-//! Results through the coordinator, over loopback TLS: decoded, decided, durable, acknowledged.
+//! The coordinator's CPU time for decoding, evaluating, storing and acknowledging results.
 //!
-//! A second process plays an agent with many monitors and sends full batches at a steady pace. What
-//! counts is the coordinator's own CPU time, as the system accounts it.
+//! A second process acts as an agent with many monitors, and sends full batches over loopback TLS
+//! at a constant rate.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

@@ -1,6 +1,6 @@
 //! How long a policy simulation takes for seven days of a 10 s monitor in three regions.
 //!
-//! The results are written to the stores of a stopped coordinator, in the blocks that it would have sealed.
+//! The results are written to the stores of a stopped coordinator, already compacted into blocks.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What a status page costs, beside the cheapest answer that there is.
+//! The cost of serving a status page, compared with the cheapest HTTP response.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
-//! Thousands of outages at once, each figure against a reference of the same run.
+//! Thousands of simultaneous outages. Each measurement is compared with a baseline from the same
+//! run.
 //!
 //! The outages are jobs that report a failure: they reach the outbox like those of monitors, and no
-//! agent competes for the processors. `VIGILMON_BENCH_OUTAGES` sets their number.
+//! agent competes for the CPU. `VIGILMON_BENCH_OUTAGES` sets their number.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

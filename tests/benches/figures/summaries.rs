@@ -1,7 +1,8 @@
-//! What is left of results: how much work it is to summarise them, and how much disk that takes.
+//! The processing and disk cost of response time summaries.
 //!
-//! An hour is summarised long after its end, so this drives the store itself, by a clock of its own: results of
-//! some days, sealed every five minutes as the coordinator does.
+//! An hour is summarized long after it ends, so this drives the store directly with a simulated
+//! clock. It writes several days of results, and compacts them every five minutes as the
+//! coordinator does.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What 90 days of marks and outages add to the time of the overview, of a status page and of a start.
+//! How much 90 days of uptime history slow down the overview, a status page and startup.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What a process has used, as the system accounts it.
+//! Reads the resource usage of a process from the operating system.
 
 use std::collections::HashMap;
 use std::ffi::OsString;

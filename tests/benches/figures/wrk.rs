@@ -1,4 +1,4 @@
-//! Load by wrk, as fast as it is answered.
+//! Generates HTTP load at maximum throughput with wrk.
 
 use std::fs;
 use std::process::Command;

@@ -1,7 +1,7 @@
-//! Ends the process at a named point of [`vigilmon_runtime::fault`], without any clean-up.
+//! Kills the process at a named point of [`vigilmon_runtime::fault`], without any cleanup.
 //!
-//! `VIGILMON_FAULT` names the point. A name with `:N` behind it lets the first N passages through;
-//! with `@FILE` behind that, passages count only once that file exists.
+//! `VIGILMON_FAULT` has the form `NAME[:N][@FILE]`. `:N` skips the first N hits. With `@FILE`, hits
+//! count only once that file exists.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -17,7 +17,7 @@ struct Wanted {
 
 static WANTED: OnceLock<Wanted> = OnceLock::new();
 
-/// Reads the variable; to be called first of all.
+/// Reads `VIGILMON_FAULT` and installs the hook. Call this first in `main`.
 pub fn install() {
     let Ok(text) = std::env::var("VIGILMON_FAULT") else {
         return;
@@ -35,13 +35,13 @@ pub fn install() {
 }
 
 fn reached(name: &str) {
-    let Some(wanted) = WANTED.get().filter(|wanted| wanted.name == name) else {
+    let Some(trigger) = WANTED.get().filter(|trigger| trigger.name == name) else {
         return;
     };
-    if wanted.armed_by.as_ref().is_some_and(|file| !file.exists()) {
+    if trigger.armed_by.as_ref().is_some_and(|file| !file.exists()) {
         return;
     }
-    let passes = &wanted.passes;
+    let passes = &trigger.passes;
     let left = passes.fetch_update(Ordering::AcqRel, Ordering::Acquire, |n| n.checked_sub(1));
     if left.is_err() {
         tracing::warn!(point = name, "fault point ends the process");
@@ -49,7 +49,7 @@ fn reached(name: &str) {
     }
 }
 
-/// SIGKILL by the shell's `kill`, since unsafe code is forbidden here.
+/// Sends SIGKILL with the `kill` command, because unsafe code is forbidden.
 fn kill_self() -> ! {
     let pid = std::process::id().to_string();
     let _ = std::process::Command::new("kill")

@@ -13,11 +13,11 @@ struct Planner<'a> {
 }
 
 /// Adds the faults for the world's dependencies and maintenance windows.
-pub(crate) fn add(world: &mut World, dice: &mut Dice) {
+pub(crate) fn add(world: &mut World, rng: &mut Dice) {
     let mut planner = Planner {
         faults: world.faults.clone(),
         world: &*world,
-        dice,
+        dice: rng,
     };
     if World::has_dependencies(world.seed) {
         for _ in 0..=planner.dice.below(2) {
@@ -140,10 +140,10 @@ impl Planner<'_> {
             0 => (lasts, Kind::Pause { monitor }),
             1 => (once, Kind::Remove { monitor }),
             2 | 3 => {
-                let new_meaning = self.dice.percent(50);
+                let changes_check = self.dice.percent(50);
                 let edit = Kind::Edit {
                     monitor,
-                    new_meaning,
+                    new_meaning: changes_check,
                 };
                 (once, edit)
             }

@@ -109,10 +109,10 @@ impl Healing<'_> {
         sleep(self.recovery_by_slots() + REFILL).await;
     }
 
-    async fn await_incident(&self, monitor: usize, deadline: Duration, promise: &'static str) {
+    async fn await_incident(&self, monitor: usize, deadline: Duration, invariant: &'static str) {
         let left = deadline.saturating_sub(self.sim.now());
         let is_down = |record: &Record| record.monitors[monitor].is_down();
-        self.within(left, promise, self.sim.world.name(monitor), is_down)
+        self.within(left, invariant, self.sim.world.name(monitor), is_down)
             .await;
     }
 }

@@ -57,14 +57,14 @@ impl Healing<'_> {
         if let Some((monitor, spec)) = self.monitor_to_time() {
             if exit == Exit::Vanished && self.dice.percent(50) {
                 let bound = SESSION_TIMEOUT + detection_bound(&spec, 1);
-                let promise = "a vanished agent delays an alert only until its session times out";
-                self.timed_outage(monitor, &spec, bound, promise).await;
+                let invariant = "a vanished agent delays an alert only until its session times out";
+                self.timed_outage(monitor, &spec, bound, invariant).await;
             } else {
                 let longest = secs(self.dice.pick(&[1, 1, 10, 40]));
                 sim.sleep_until(settled + self.dice.span(longest)).await;
                 let bound = self.shown_detection_time(&spec, settled).await;
-                let promise = "the detection time in `monitor show` holds after a rollout";
-                self.timed_outage(monitor, &spec, bound, promise).await;
+                let invariant = "the detection time in `monitor show` holds after a rollout";
+                self.timed_outage(monitor, &spec, bound, invariant).await;
             }
         }
         self.monitors_are_checked(&regions, finished, settled).await;
@@ -150,7 +150,7 @@ impl Healing<'_> {
         monitor: usize,
         spec: &MonitorSpec,
         bound: Duration,
-        promise: &'static str,
+        invariant: &'static str,
     ) {
         self.sim.count("outages timed after a rollout");
         let silent = self.dice.percent(50);
@@ -159,7 +159,7 @@ impl Healing<'_> {
             region: None,
             silent,
         });
-        self.within(bound, promise, &spec.name, |record| {
+        self.within(bound, invariant, &spec.name, |record| {
             record.monitors[monitor].is_down() && record.has_hook_heard(monitor)
         })
         .await;

@@ -1,4 +1,4 @@
-//! Promises about sessions, assignments and the load on targets.
+//! Invariants about sessions, assignments and the load on targets.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,14 +47,14 @@ impl Record {
     /// A host's budget is ten checks and two per second, and a longer request takes all of it. Each of its monitors adds
     /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt, and so are
     /// those after a maintenance window.
-    pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, ask: &CheckNow) {
-        let Target::Monitor { monitor, .. } = ask.what else {
+    pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, request: &CheckNow) {
+        let Target::Monitor { monitor, .. } = request.what else {
             return;
         };
         let (now, monitor) = (sim.now(), sim.world.monitor(monitor));
         sim.trace(format_args!(
             "m{monitor} a{agent} is asked for {}",
-            ask.count
+            request.count
         ));
         let follows_window = self
             .last_window_end(sim)
@@ -68,17 +68,17 @@ impl Record {
                 sim,
                 agent,
                 (host, true),
-                ask.count,
-                (ask.count.max(10), 2.0),
+                request.count,
+                (request.count.max(10), 2.0),
             );
         }
-        let (mut burst, mut per_second) = (ask.count.max(10), 2.0);
+        let (mut burst, mut per_second) = (request.count.max(10), 2.0);
         for other in self.monitors.iter().skip(host).step_by(sim.world.hosts) {
             let checks = other.spec.failures.max(other.spec.successes).get();
             burst += 4 * u32::from(checks);
             per_second += f64::from(checks) / other.spec.interval.min(secs(60)).as_secs_f64();
         }
-        self.spend(sim, agent, (host, false), ask.count, (burst, per_second));
+        self.spend(sim, agent, (host, false), request.count, (burst, per_second));
     }
 
     /// Whether only a reconnection can have caused a request. Those may use the host's budget alone.
@@ -116,7 +116,7 @@ impl Record {
     }
 }
 
-/// What one process of an agent has started of each assignment.
+/// The start times of one agent process's scheduled checks, per assignment.
 #[derive(Default)]
 pub(crate) struct Load(BTreeMap<MonitorId, (Assignment, Vec<Duration>)>);
 
@@ -154,7 +154,7 @@ impl Load {
         let Some((assignment, starts)) = self.0.get_mut(&run.monitor) else {
             return sim.require(false, "only assigned monitors are checked", run.monitor);
         };
-        // One of the first two is the check that a new monitor gets at once.
+        // One of the first two is a new monitor's immediate check.
         if let [_, .., last] = starts[..] {
             let interval = assignment.interval;
             sim.require(

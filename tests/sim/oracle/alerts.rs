@@ -43,13 +43,13 @@ impl Record {
         self.alerts.get(&incident)?.notified_at[receiver]
     }
 
-    pub(super) fn record_alert(&mut self, sim: &Sim, incident: &Incident, news: &[Transition]) {
+    pub(super) fn record_alert(&mut self, sim: &Sim, incident: &Incident, new_transitions: &[Transition]) {
         let Subject::Monitor(facts) = &incident.subject else {
             return;
         };
         let (now, node) = (sim.now(), sim.world.node(facts.id));
         let alert = self.alerts.entry(incident.id).or_default();
-        for transition in news.iter().filter(|it| it.kind.sets_scope()) {
+        for transition in new_transitions.iter().filter(|it| it.kind.sets_scope()) {
             alert.scoped_at = now;
             if transition.kind == TransitionKind::Opened {
                 (alert.node, alert.opened_at) = (node, now);

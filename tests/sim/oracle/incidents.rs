@@ -1,4 +1,4 @@
-//! Promises about incidents, held against each commit of one.
+//! Invariants about incidents, checked at each commit.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,13 +25,13 @@ impl Record {
     pub(super) fn incident_committed(&mut self, sim: &Sim, incident: &Incident, commit: &[Change]) {
         let before = self.incidents.insert(incident.id, incident.clone());
         let before = before.as_ref().map_or(&[][..], |it| &it.transitions);
-        let Some(news) = incident.transitions.strip_prefix(before) else {
+        let Some(new_transitions) = incident.transitions.strip_prefix(before) else {
             return sim.require(false, "what is stored of an incident stays", incident.id);
         };
         check_form(sim, incident);
-        self.record_alert(sim, incident, news);
+        self.record_alert(sim, incident, new_transitions);
         self.uptime_changed_at = sim.now();
-        for transition in news {
+        for transition in new_transitions {
             self.messages.transition(incident.id, transition.kind);
             let key = (
                 &RowSubject::Incident(incident.id),
@@ -42,17 +42,18 @@ impl Record {
             if transition.kind == Opened && self.is_silenced_outage(sim, incident) {
                 self.silenced_outages.insert(incident.id);
             }
-            let is_untold = incident.scope == Scope::System
+            let needs_no_notification = incident.scope == Scope::System
                 && (transition.kind == Acknowledged
                     || self.silenced_outages.contains(&incident.id)
                     || incident.reason.code == ReasonCode::ChannelFailing);
-            // While the opening is held, only a change of scope has a row, which is held too.
+            // While the opening is held, only a change of scope has an outbox entry, which is held
+            // too.
             let is_held = sim.world.has_holds()
                 && incident.scope != Scope::System
                 && !transition.kind.sets_scope()
                 && self.notified_at(incident.id, HOOK).is_none();
             sim.require(
-                has_row || is_untold || is_held,
+                has_row || needs_no_notification || is_held,
                 "a transition and its messages are one commit",
                 incident.id,
             );
@@ -66,7 +67,7 @@ impl Record {
                     .iter()
                     .position(|id| *id == facts.id)
                     .unwrap()];
-                // A miss is told late where the coordinator was away.
+                // A missed ping is reported late if the coordinator was down.
                 let since = self
                     .killed_at
                     .first()
@@ -82,7 +83,7 @@ impl Record {
                 job.skipped_at = job.skipped_at.filter(|_| job.is_down);
             }
             Subject::Monitor(facts) => {
-                self.of_monitor(sim, sim.world.monitor(facts.id), incident, news)
+                self.of_monitor(sim, sim.world.monitor(facts.id), incident, new_transitions)
             }
             Subject::System(facts) => {
                 sim.trace(format_args!("{}: {}", incident.status, facts.summary));
@@ -101,7 +102,7 @@ impl Record {
         })
     }
 
-    fn of_monitor(&mut self, sim: &Sim, number: usize, incident: &Incident, news: &[Transition]) {
+    fn of_monitor(&mut self, sim: &Sim, number: usize, incident: &Incident, new_transitions: &[Transition]) {
         let (now, name) = (sim.now(), &sim.world.monitors[number].spec.name);
         let monitor = &self.monitors[number];
         sim.require(
@@ -117,7 +118,7 @@ impl Record {
             "incidents do not overlap",
             name,
         );
-        for transition in news {
+        for transition in new_transitions {
             sim.trace(format_args!(
                 "{name} {} {} {:?} {:?} {}",
                 transition.kind, transition.scope, incident.resolution, incident.named, incident.id
@@ -162,7 +163,7 @@ impl Record {
         transition: &Transition,
     ) {
         let (now, monitor, votes) = (sim.now(), &self.monitors[number], self.votes(sim, number));
-        // During the commit of an edit, either version may hold.
+        // During the commit of an edit, either version may apply.
         if now < monitor.edited_at + LAG {
             return;
         }
@@ -171,7 +172,7 @@ impl Record {
             agents.any(|agent| agent.lost_at.is_none_or(|at| now < at + secs(1)))
         });
         let needed = required(spec);
-        let require = |holds, promise| sim.require(holds, promise, &spec.name);
+        let require = |holds, invariant| sim.require(holds, invariant, &spec.name);
         let named = incident
             .named
             .iter()
@@ -277,10 +278,10 @@ impl Record {
     ) {
         use Resolution::{Paused, Reassigned, Recovered, Removed};
         let (now, hold) = (sim.now(), sim.world.flap_hold);
-        let require = |holds, promise| {
+        let require = |holds, invariant| {
             sim.require(
                 holds || self.ages_unknown,
-                promise,
+                invariant,
                 &sim.world.monitors[number].spec.name,
             )
         };
@@ -331,7 +332,7 @@ impl Record {
     }
 
     fn of_region(&mut self, sim: &Sim, region: usize, incident: &Incident) {
-        let (now, world, was) = (sim.now(), &sim.world, &self.regions[region]);
+        let (now, world, previous) = (sim.now(), &sim.world, &self.regions[region]);
         let is_quarantined = incident.is_open() && !incident.named.is_empty();
         let active = || (0..self.monitors.len()).filter(|&number| self.monitors[number].is_active);
         let regions: BTreeSet<_> = active()
@@ -343,7 +344,7 @@ impl Record {
             .enumerate()
             .filter(|(other, it)| *other != region && it.quarantined_at.is_some());
         let has_room = others.count() < regions.len() / 3 && regions.contains(&region);
-        match was.quarantined_at {
+        match previous.quarantined_at {
             None if is_quarantined => {
                 sim.count("quarantines");
                 let here = || {
@@ -377,9 +378,9 @@ impl Record {
                 "a quarantine lasts five minutes at least",
                 region,
             ),
-            None if !was.is_told => {
+            None if !previous.is_told => {
                 sim.count("blind regions");
-                // The last pulse may be 15 s old.
+                // The last keepalive may be 15 s old.
                 let faults = sim.faults.lock().unwrap();
                 let was_blind = |at| {
                     faults.iter().any(|it| {
@@ -396,13 +397,13 @@ impl Record {
         }
         self.regions[region] = super::RegionRecord {
             is_told: incident.is_open(),
-            quarantined_at: is_quarantined.then(|| was.quarantined_at.unwrap_or(now)),
-            was_quarantined: was.was_quarantined || is_quarantined,
+            quarantined_at: is_quarantined.then(|| previous.quarantined_at.unwrap_or(now)),
+            was_quarantined: previous.was_quarantined || is_quarantined,
         };
     }
 
-    /// Also during the trouble an outage is told, by the slots at least, where the coordinator ran and enough regions had
-    /// nothing wrong with their agents. Clock steps excuse nothing.
+    /// Outages in the fault phase must also be detected, at least by scheduled checks, if the
+    /// coordinator was running and enough regions had healthy agents. Clock steps are no exception.
     pub(crate) fn outages_were_told(&self, sim: &Sim) {
         let world = &sim.world;
         for (number, monitor) in self
@@ -419,7 +420,7 @@ impl Record {
                     + (spec.timeout + secs(4)) * (u32::from(spec.failures.get()) + 1);
                 let touches =
                     |from: Duration, until: Duration| from < due && outage.at < until + secs(20);
-                let is_sound = |&region: &usize| {
+                let is_healthy = |&region: &usize| {
                     let disturbs = |fault: &crate::faults::Fault| match fault.kind {
                         Kind::AgentRevoked { agent } => world.agents[agent] == region,
                         Kind::Link { agent, .. }
@@ -442,7 +443,7 @@ impl Record {
                         .iter()
                         .zip(&self.started_at)
                         .any(|(&from, &until)| touches(from, until))
-                    && world.regions_of(spec).into_iter().filter(is_sound).count() >= required(spec)
+                    && world.regions_of(spec).into_iter().filter(is_healthy).count() >= required(spec)
                 {
                     let was_down = monitor.turns.iter().filter(|&&at| at <= due).count() % 2 == 1;
                     sim.require(

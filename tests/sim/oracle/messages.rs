@@ -1,4 +1,4 @@
-//! Promises about messages, held against each attempt to send one.
+//! Invariants about notifications, checked at each delivery attempt.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,18 +15,18 @@ use crate::world::{HOOK, RECEIVERS, secs};
 
 #[derive(Default)]
 pub(crate) struct Messages {
-    /// By the number of their row.
+    /// By outbox entry ID.
     stored: BTreeMap<u64, Message>,
     keys: BTreeSet<String>,
     acknowledged: BTreeSet<IncidentId>,
-    /// When each receiver last answered with `Retry-After`.
+    /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
 }
 
 struct Message {
     row: Row,
     received_at: Option<Duration>,
-    /// Its sender cannot know that it arrived.
+    /// The sender cannot know that the notification arrived.
     may_come_again: bool,
 }
 
@@ -52,7 +52,7 @@ impl Messages {
         }
     }
 
-    /// Returns whether the row has just become ready to be sent.
+    /// Returns whether the outbox entry has just become ready to be sent.
     pub(super) fn stored(&mut self, sim: &Sim, row: &Row) -> bool {
         if row.is_waiting() || row.state != RowState::Pending || self.stored.contains_key(&row.id) {
             return false;
@@ -92,7 +92,7 @@ impl Messages {
 
     pub(crate) fn attempted(&mut self, sim: &Sim, rows: &[Row], fault: Option<Receiver>) {
         let (now, to) = (sim.now(), receiver(rows[0].channel));
-        // Its answer takes up to a second.
+        // The response takes up to a second.
         let is_early = self
             .limited_at
             .get(&to)
@@ -112,8 +112,8 @@ impl Messages {
         }
     }
 
-    fn received(&mut self, sim: &Sim, row: &Row, is_answer_lost: bool) {
-        let require = |holds, promise| sim.require(holds, promise, &row.key);
+    fn received(&mut self, sim: &Sim, row: &Row, is_response_lost: bool) {
+        let require = |holds, invariant| sim.require(holds, invariant, &row.key);
         let Some(message) = self.stored.get_mut(&row.id) else {
             return require(false, "no message is sent that was not stored");
         };
@@ -128,19 +128,19 @@ impl Messages {
                 "a message is repeated only after a crash or a lost answer",
             );
         }
-        message.may_come_again = is_answer_lost;
+        message.may_come_again = is_response_lost;
         let subject = message.row.subject.clone();
-        let mut line = self
+        let mut related = self
             .stored
             .values()
             .filter(|other| other.row.subject == subject && other.row.channel == row.channel);
         require(
-            line.clone()
+            related.clone()
                 .all(|other| other.row.seq >= row.seq || other.received_at.is_some()),
             "messages of an incident come in order",
         );
         require(
-            line.any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
+            related.any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
             "the first message of an incident is its opening",
         );
     }

@@ -1,8 +1,8 @@
-//! The world's own record of what was checked, carried, stored and received, and the promises that are held against it
-//! at each event.
+//! An independent record of checks, transmissions, commits and deliveries, and the invariants that
+//! are verified against it at each event.
 //!
-//! Of the engine only what leaves it is read: commits, messages and uptime reports.
-//! Its numbers are repeated here on purpose.
+//! The oracles read only the engine's output: commits, notifications and uptime reports. They
+//! duplicate its constants on purpose.
 
 mod agents;
 mod alerts;
@@ -34,7 +34,7 @@ pub(crate) use deadlines::{verification_bound, watch_deadlines};
 pub(crate) use maintenance::audit_uptime;
 pub(crate) use votes::{Check, Saw, required, window};
 
-/// How long news may wait inside the engine, behind commits.
+/// How long an input may be queued in the engine behind commits.
 const LAG: Duration = millis(100);
 
 #[derive(Default)]
@@ -49,8 +49,8 @@ pub(crate) struct Record {
     pub(crate) clock_set_forward_at: Option<Duration>,
     pub(crate) killed_at: Vec<Duration>,
     started_at: Vec<Duration>,
-    /// The clock was set while no coordinator ran, or before the last one had stored all anew: how old stored things are,
-    /// nobody can know.
+    /// The age of stored data is unknown, because the clock was set while no coordinator ran, or
+    /// before the last one had rewritten its timestamps.
     ages_unknown: bool,
     incidents: BTreeMap<IncidentId, Incident>,
     /// One for each incident of a monitor or job.
@@ -70,7 +70,7 @@ pub(crate) struct MonitorRecord {
     pub(crate) spec: MonitorSpec,
     pub(crate) is_active: bool,
     edited_at: Duration,
-    /// Of each agent, in the order in which they ended.
+    /// Per agent, in order of completion.
     pub(crate) checks: Vec<Vec<Check>>,
     pub(crate) open: Option<Incident>,
     opened_at: Duration,
@@ -79,12 +79,12 @@ pub(crate) struct MonitorRecord {
     pub(crate) changes: Vec<Duration>,
     /// The commits during maintenance, which do not count toward flapping.
     planned_changes: Vec<Duration>,
-    /// When it was stored as down, and as not down again, in turn.
+    /// The times at which the stored state alternated between down and not down.
     turns: Vec<Duration>,
-    /// Of the incidents that have ended.
+    /// The total for resolved incidents.
     pub(crate) downtime: Duration,
     flapping_told_at: Option<Duration>,
-    /// When messages were made that no operator caused.
+    /// The times of notifications that no operator caused.
     told_at: Vec<Duration>,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct AgentRecord {
 
 #[derive(Clone, Default)]
 pub(crate) struct RegionRecord {
-    /// As blind or quarantined.
+    /// Whether the region is reported as blind or quarantined.
     pub(crate) is_told: bool,
     pub(crate) quarantined_at: Option<Duration>,
     was_quarantined: bool,
@@ -148,7 +148,7 @@ impl Record {
         }
     }
 
-    /// Whether the webhook has all messages about a monitor's open incident.
+    /// Whether the webhook has received all notifications about a monitor's open incident.
     pub(crate) fn has_hook_heard(&self, monitor: usize) -> bool {
         let open = self.monitors[monitor].open.as_ref();
         open.is_some_and(|open| {

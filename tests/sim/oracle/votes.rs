@@ -1,5 +1,5 @@
-//! What agents really saw and what of it reached the engine; and from that, which votes the engine *may* hold. Where the
-//! record leaves it open, the doubt is for the engine.
+//! Records what agents observed and which results reached the engine, and derives the votes that
+//! the engine *may* hold. Ambiguous cases are resolved in the engine's favor.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -29,21 +29,21 @@ pub(crate) struct Check {
     meaning: Meaning,
     pub(crate) started: Duration,
     ended: Duration,
-    /// The latest start that the coordinator may take it to have, after a delay that it cannot see.
+    /// The latest start time that the coordinator may infer, given a delay that it cannot measure.
     dated: Duration,
     /// When the engine got it as a live result.
     pub(super) handed_at: Option<Duration>,
     is_summarised: bool,
-    /// It was decided on, and no newer one had overtaken it.
+    /// The engine evaluated the result, and no newer one had superseded it.
     is_counted: bool,
     pub(crate) is_acknowledged: bool,
 }
 
 impl Check {
-    pub(crate) fn new(run: &DueRun, started: Duration, ended: Duration, saw: Saw) -> Self {
+    pub(crate) fn new(run: &DueRun, started: Duration, ended: Duration, observed: Saw) -> Self {
         Self {
             run: run.run,
-            saw,
+            saw: observed,
             meaning: run.meaning,
             started,
             ended,
@@ -65,21 +65,21 @@ pub(crate) fn required(spec: &MonitorSpec) -> usize {
     }
 }
 
-/// How long a result makes a vote.
+/// How long a result counts as a vote.
 pub(crate) fn window(spec: &MonitorSpec) -> Duration {
     spec.interval * 2 + spec.timeout + secs(10)
 }
 
-/// A monitor, and the number of a check among those of its agent.
+/// A monitor, and the index of a check among those of its agent.
 type Place = (usize, usize);
 
 impl Record {
     fn place(&self, sim: &Sim, agent: usize, result: &CheckResult) -> Place {
         let monitor = sim.world.monitor(result.monitor);
         let mut checks = self.monitors[monitor].checks[agent].iter();
-        let place =
+        let index =
             checks.rposition(|check| (check.run, check.meaning) == (result.run, result.meaning));
-        (monitor, place.expect("this agent made the check"))
+        (monitor, index.expect("this agent made the check"))
     }
 
     pub(crate) fn handed_over(
@@ -89,11 +89,11 @@ impl Record {
         results: &[CheckResult],
         hidden_delay: Duration,
     ) -> Vec<Place> {
-        let places: Vec<_> = results
+        let indexes: Vec<_> = results
             .iter()
             .map(|result| self.place(sim, agent, result))
             .collect();
-        for &(monitor, place) in &places {
+        for &(monitor, index) in &indexes {
             let monitor = &mut self.monitors[monitor];
             let is_assigned = monitor
                 .spec
@@ -104,16 +104,16 @@ impl Record {
                 "results are taken from assigned regions only",
                 agent,
             );
-            let check = &mut monitor.checks[agent][place];
+            let check = &mut monitor.checks[agent][index];
             check.handed_at = Some(sim.now());
             check.dated = check.dated.max(check.started + hidden_delay);
         }
-        places
+        indexes
     }
 
-    pub(crate) fn decided(&mut self, agent: usize, places: &[Place]) {
-        for &(monitor, place) in places {
-            let (check, before) = self.monitors[monitor].checks[agent][..=place]
+    pub(crate) fn decided(&mut self, agent: usize, indexes: &[Place]) {
+        for &(monitor, index) in indexes {
+            let (check, before) = self.monitors[monitor].checks[agent][..=index]
                 .split_last_mut()
                 .unwrap();
             let mut recent = before
@@ -139,8 +139,8 @@ impl Record {
     pub(crate) fn back_filled(&mut self, sim: &Sim, agent: usize, results: &[CheckResult]) {
         sim.count("back-fills");
         for result in results {
-            let (monitor, place) = self.place(sim, agent, result);
-            self.monitors[monitor].checks[agent][place].is_acknowledged = true;
+            let (monitor, index) = self.place(sim, agent, result);
+            self.monitors[monitor].checks[agent][index].is_acknowledged = true;
         }
     }
 
@@ -157,7 +157,7 @@ impl Record {
     }
 }
 
-/// The votes on one monitor now.
+/// The current votes on one monitor.
 pub(super) struct Votes<'a> {
     sim: &'a Sim,
     record: &'a Record,
@@ -168,11 +168,11 @@ pub(super) struct Votes<'a> {
 }
 
 pub(super) struct DownVote {
-    /// From the first to the newest of its failures in a row.
+    /// The time from the first to the latest consecutive failure.
     pub(super) lasts: Duration,
-    /// Since when it stands at the earliest.
+    /// The earliest possible start of the vote.
     earliest: Duration,
-    /// When it may have turned Down; `None` where the agent never saw it up.
+    /// When the vote may have turned Down. `None` if the agent never saw the target up.
     turned: Option<RangeInclusive<Duration>>,
 }
 
@@ -185,7 +185,7 @@ impl Votes<'_> {
             .filter(|&agent| agent < world.initial_agents || self.record.agents[agent].id.is_some())
     }
 
-    /// The checks of the present meaning that the engine has heard of, live or in a summary.
+    /// The checks with the current check hash that the engine has received, live or in a summary.
     fn known(&self, agent: usize) -> impl DoubleEndedIterator<Item = &Check> {
         let checks = self.monitor.checks[agent].iter();
         checks.filter(|check| {
@@ -193,8 +193,8 @@ impl Votes<'_> {
         })
     }
 
-    fn saw(&self, agent: usize, what: Saw) -> impl DoubleEndedIterator<Item = &Check> {
-        self.known(agent).filter(move |check| check.saw == what)
+    fn saw(&self, agent: usize, outcome: Saw) -> impl DoubleEndedIterator<Item = &Check> {
+        self.known(agent).filter(move |check| check.saw == outcome)
     }
 
     fn is_fresh(&self, check: &Check) -> bool {
@@ -215,8 +215,9 @@ impl Votes<'_> {
         gone_at.is_none_or(|at| self.now < at + LAG) && conclusive.any(|check| self.is_fresh(check))
     }
 
-    /// The newest such result that came live since the agent last connected, unless it has gone blind since.
-    fn live(&self, agent: usize, what: Saw) -> Option<&Check> {
+    /// The latest live result with this outcome since the agent last connected, unless the agent
+    /// has since gone blind.
+    fn live(&self, agent: usize, outcome: Saw) -> Option<&Check> {
         let connected_at = self.record.agents[agent].connected_at;
         let is_live = |at| at + LAG >= connected_at || self.now < connected_at + LAG;
         let is_blind = self
@@ -224,7 +225,7 @@ impl Votes<'_> {
             .next_back()
             .is_some_and(|last| last.saw == Saw::Blind && last.is_counted);
         let live = self
-            .saw(agent, what)
+            .saw(agent, outcome)
             .filter(|check| check.handed_at.is_some_and(is_live));
         live.max_by_key(|check| check.dated)
             .filter(|_| self.is_heard(agent) && !is_blind)
@@ -244,16 +245,16 @@ impl Votes<'_> {
             .collect();
         let first = run.iter().map(|check| check.started).min()?;
         let failures = usize::from(self.spec.failures.get());
-        // Where it takes several successes to vote Up, an older Down vote may stand.
-        // An agent that joined during an incident has inherited its region's.
+        // If voting Up takes several successes, an older Down vote may persist. An agent that
+        // joined during an incident has inherited its region's vote.
         let inherited = last_up.is_none()
             && failures > 1
             && self.monitor.turns.iter().filter(|&&at| at <= first).count() % 2 == 1;
-        let may_stand = self.spec.successes.get() > 1 || inherited;
-        if Some(newest.dated) < last_up || (run.len() < failures && !may_stand) {
+        let may_persist = self.spec.successes.get() > 1 || inherited;
+        if Some(newest.dated) < last_up || (run.len() < failures && !may_persist) {
             return None;
         }
-        let earliest = if may_stand { Duration::ZERO } else { first };
+        let earliest = if may_persist { Duration::ZERO } else { first };
         let turned = self
             .saw(agent, Saw::Up)
             .map(|check| check.dated)
@@ -292,7 +293,7 @@ impl Votes<'_> {
         Some(ups.nth(usize::from(self.spec.successes.get()) - 1)?.started)
     }
 
-    /// Those of its agents, unless a region of two lacks their majority.
+    /// The Down votes of a region's agents. Empty if one of exactly two agents certainly votes Up.
     pub(super) fn down_votes(&self, region: usize) -> Vec<DownVote> {
         let agents: Vec<usize> = self.agents_in(region).collect();
         let objects = |&number: &usize| {
@@ -317,7 +318,7 @@ impl Votes<'_> {
             .is_some_and(|at| at + LAG < self.now)
     }
 
-    /// Without quarantined ones, where the others can make the quorum.
+    /// Excludes quarantined regions if the others can reach the quorum.
     fn voting_regions(&self) -> Vec<usize> {
         let mut regions = self.sim.world.regions_of(self.spec);
         let trusted = regions
@@ -412,7 +413,7 @@ impl Votes<'_> {
         })
     }
 
-    /// The agent of a region whose results alone make its vote.
+    /// The agent whose results alone determine a region's vote, if any.
     fn only_agent(&self, region: usize) -> Option<usize> {
         let mut agents = self.agents_in(region);
         agents

@@ -13,15 +13,15 @@ use vigilmon_tests::wait;
 
 /// The channel and inbox of the webhook.
 pub(crate) const HOOK: &str = "hook";
-/// The channel of the mail.
+/// The email channel.
 pub(crate) const MAIL: &str = "mail";
-/// Who gets the mail.
+/// The email recipient.
 pub(crate) const ADDRESS: &str = "ops@example.com";
-/// How often monitors are checked here.
+/// The check interval of the fixture's monitors.
 pub(crate) const EVERY: Duration = Duration::from_secs(1);
-/// A message must be there by then.
+/// The default timeout for waiting on a notification or status.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
-/// What Vigilmon promises from the first failing answer to the alert, tests included.
+/// The guaranteed time from the first failed response to the alert, which also applies in tests.
 pub(crate) const ALERT_WITHIN: Duration = Duration::from_secs(5);
 
 /// A running `vigilmon up` with a webhook channel.
@@ -53,12 +53,12 @@ impl Scene {
     }
 
     fn launch(mail: Option<MailServer>, more: impl FnOnce(Options, &Path) -> Options) -> Self {
-        let folder = tempfile::tempdir().expect("a directory can be created");
+        let directory = tempfile::tempdir().expect("a directory can be created");
         let options = more(
             mail.as_ref().map_or_else(Options::new, options),
-            folder.path(),
+            directory.path(),
         );
-        let up = Up::start_in(folder, &options);
+        let up = Up::start_in(directory, &options);
         let receiver = Receiver::start();
         let cli = up.cli();
         let hook = receiver.url(HOOK);
@@ -85,7 +85,7 @@ impl Scene {
         scene
     }
 
-    /// Ends `up` as a power cut would, and starts it again on its data.
+    /// Kills `up` and restarts it with the same data.
     pub(crate) fn restart(&mut self) {
         self.up.process().kill();
         self.up
@@ -99,7 +99,7 @@ impl Scene {
             .expect("the test uses `Scene::with_email`")
     }
 
-    /// Adds an HTTP monitor.
+    /// Adds an HTTP monitor and waits until it is up.
     pub(crate) fn watch(&self, name: &str, url: &str, more: &[&str]) {
         let add = [
             "monitor",
@@ -129,41 +129,40 @@ impl Scene {
         });
     }
 
-    /// Waits until every region has checked `slots` times more, so that what was going to happen
-    /// by itself has happened.
+    /// Waits for `count` more checks from every region, so that any pending effects have occurred.
     #[track_caller]
-    pub(crate) fn let_slots_pass(&self, slots: usize) {
-        let within = SOON + EVERY * u32::try_from(slots).expect("a few");
-        self.witness.wait_for_hits(&REGIONS, slots, within);
+    pub(crate) fn let_slots_pass(&self, count: usize) {
+        let timeout = SOON + EVERY * u32::try_from(count).expect("a few");
+        self.witness.wait_for_hits(&REGIONS, count, timeout);
     }
 
     /// Waits for a webhook of this type about this monitor.
     #[track_caller]
     pub(crate) fn wait_for(&self, kind: &str, monitor: &str) -> Delivery {
-        let what = format!("{kind} of {monitor}");
-        self.receiver.wait_for(HOOK, &what, SOON, |delivery| {
+        let description = format!("{kind} of {monitor}");
+        self.receiver.wait_for(HOOK, &description, SOON, |delivery| {
             delivery.kind() == kind && delivery.monitor() == monitor
         })
     }
 
-    /// Waits for a mail whose subject begins so and that names this target.
+    /// Waits for an email whose subject has this prefix and contains the target.
     #[track_caller]
-    pub(crate) fn wait_for_mail(&self, begins: &str, target: &str) -> Mail {
-        wait::until(&format!("a mail {begins}… about {target}"), SOON, || {
-            let is_it =
-                |mail: &Mail| mail.subject.starts_with(begins) && mail.subject.contains(target);
-            self.mail().messages().into_iter().find(is_it)
+    pub(crate) fn wait_for_mail(&self, prefix: &str, target: &str) -> Mail {
+        wait::until(&format!("a mail {prefix}… about {target}"), SOON, || {
+            let matches =
+                |mail: &Mail| mail.subject.starts_with(prefix) && mail.subject.contains(target);
+            self.mail().messages().into_iter().find(matches)
         })
     }
 
-    /// The types of all webhooks about a monitor, in the order in which they came.
+    /// The event types of all webhooks about a monitor, in order of arrival.
     pub(crate) fn told(&self, monitor: &str) -> Vec<String> {
         let messages = self.receiver.messages(HOOK).into_iter();
         let about = messages.filter(|delivery| delivery.monitor() == monitor);
         about.map(|delivery| delivery.kind().to_owned()).collect()
     }
 
-    /// The subjects of all mails that name this target, in the order in which they came.
+    /// All email subjects that contain this target, in order of arrival.
     pub(crate) fn mailed(&self, target: &str) -> Vec<String> {
         let messages = self.mail().messages().into_iter();
         messages
@@ -172,45 +171,46 @@ impl Scene {
             .collect()
     }
 
-    /// How many messages of any kind have left so far.
+    /// The number of webhooks and emails received so far.
     pub(crate) fn messages(&self) -> usize {
         self.receiver.messages(HOOK).len() + self.mail().messages().len()
     }
 }
 
-/// As the README says, with a mail server.
+/// The default options, with an SMTP server.
 pub(crate) fn options(mail: &MailServer) -> Options {
     Options::new().smtp(mail)
 }
 
-/// What a URL is called in messages: without its scheme.
+/// A URL as notifications show it.
 pub(crate) fn place(url: &str) -> String {
     url.trim_start_matches("http://").to_owned()
 }
 
-/// An incident's duration, as its last message says.
+/// An incident's duration, from its resolution webhook.
 #[track_caller]
 pub(crate) fn duration(resolved: &Delivery) -> Duration {
     let seconds = resolved.body["data"]["incident"]["duration_seconds"].as_f64();
     Duration::from_secs_f64(seconds.expect("what is over has a duration"))
 }
 
-/// Fails unless the two differ by at most `slack`.
+/// Asserts that two durations differ by at most `tolerance`.
 #[track_caller]
-pub(crate) fn close(said: Duration, true_one: Duration, slack: Duration) {
+pub(crate) fn close(reported: Duration, actual: Duration, tolerance: Duration) {
     assert!(
-        said.abs_diff(true_one) <= slack,
-        "{said:?} is said, {true_one:?} it was"
+        reported.abs_diff(actual) <= tolerance,
+        "{reported:?} is said, {actual:?} it was"
     );
 }
 
-/// What the clock on the wall said at that moment, since the epoch, as the product's times do.
+/// Converts an instant to the time since the Unix epoch, for comparison with the product's
+/// timestamps.
 pub(crate) fn wall(at: Instant) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.expect("the epoch is past") - at.elapsed()
 }
 
-/// When the first request was answered so, by a site.
+/// When the target first returned this status.
 pub(crate) fn first_answer(target: &Target, status: u16) -> Option<Instant> {
     target
         .hits()

@@ -1,24 +1,25 @@
-//! Somebody in the dashboard without scripts: pages are looked at, and their forms sent as a browser would.
+//! A dashboard client without JavaScript that requests pages and submits their forms as a browser
+//! would.
 
 use http::{HeaderMap, HeaderValue, Method, header};
 use vigilmon_tests::background::{Answer, ask, post};
 use vigilmon_tests::up::Up;
 
-/// Somebody who signed in, or not.
+/// A signed-in or anonymous dashboard session.
 pub(crate) struct Visit<'a> {
     up: &'a Up,
     cookie: String,
 }
 
 impl<'a> Visit<'a> {
-    /// Signs in with a token of this role, which is called so, too.
+    /// Signs in with a new token that has this role, which is also its label.
     #[track_caller]
     pub(crate) fn begin(up: &'a Up, role: &str) -> Self {
         let add = ["token", "add", "--role", role, "--label", role];
         let token = up.cli().ok(&add);
         let visit = Self::stranger(up);
-        let answer = visit.send("/sign-in", &[("token", token.trim())]);
-        let cookie = answer.headers["set-cookie"].to_str().unwrap();
+        let response = visit.send("/sign-in", &[("token", token.trim())]);
+        let cookie = response.headers["set-cookie"].to_str().unwrap();
         let cookie = cookie.split(';').next().unwrap().to_owned();
         Self { cookie, ..visit }
     }
@@ -52,20 +53,20 @@ impl<'a> Visit<'a> {
         post(&self.up.url(path), &headers, body).unwrap()
     }
 
-    /// Sends the form of a page as it is filled, with `typed` in place of the same.
+    /// Submits a page's form with its prefilled values, except for `overrides`.
     #[track_caller]
-    pub(crate) fn send_form(&self, path: &str, page: &Answer, typed: &[(&str, &str)]) -> Answer {
+    pub(crate) fn send_form(&self, path: &str, page: &Answer, overrides: &[(&str, &str)]) -> Answer {
         let mut fields = fields(&page.body);
-        fields.retain(|(name, _)| typed.iter().all(|(typed, _)| typed != name));
-        let typed = typed
+        fields.retain(|(name, _)| overrides.iter().all(|(overrides, _)| overrides != name));
+        let overrides = overrides
             .iter()
             .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
-        fields.extend(typed);
+        fields.extend(overrides);
         self.send(path, &fields)
     }
 }
 
-/// What a browser sends of the page's form when nobody changes it.
+/// The fields that a browser submits for the page's unmodified form.
 #[track_caller]
 pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
     let (_, form) = page
@@ -91,7 +92,7 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
             Some("textarea") => {
                 let (text, after) = after.split_once("</textarea>").expect("it ends");
                 rest = after;
-                // A line end behind the tag is none of the text.
+                // Browsers ignore a newline directly after the opening tag.
                 let text = text.strip_prefix('\n').unwrap_or(text);
                 Some(plain(text).replace("\r\n", "\n").replace('\n', "\r\n"))
             }
@@ -112,7 +113,7 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
     fields
 }
 
-/// The value of the form's field of this name.
+/// The value of a form field.
 #[track_caller]
 pub(crate) fn value(page: &Answer, field: &str) -> String {
     let found = fields(&page.body)
@@ -128,7 +129,7 @@ fn attribute(tag: &str, name: &str) -> Option<String> {
     Some(plain(value.split('"').next()?))
 }
 
-/// Text without its escapes.
+/// Decodes HTML character references.
 fn plain(text: &str) -> String {
     let escapes = [
         ("&#34;", "\""),

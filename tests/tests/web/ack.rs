@@ -1,4 +1,4 @@
-//! The link of a message in a real browser, signed in nowhere.
+//! A notification's acknowledgment link in a real browser, without signing in.
 
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::slack::Slack;

@@ -1,4 +1,4 @@
-//! The dashboard below a path of another site's host, behind nginx as the documentation sets it up.
+//! The dashboard under a path prefix, behind nginx with the documented configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The dashboard in a real browser: the newcomer's path, and who is let in.
+//! The dashboard in a real browser: a new user's first steps, sign-in and roles.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The tutorials in a real browser: a monitor that is tried first, a channel, a route, and an application that fails.
+//! The tutorials in a real browser: testing and adding a monitor, a channel and a route, followed
+//! by an outage.
 
 use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::browser::Browser;

@@ -1,4 +1,4 @@
-//! Heartbeats in a real browser: added by the form, pinged, missed, and seen so without a reload.
+//! Heartbeats in a real browser: the form, and live updates for received and missed pings.
 
 use vigilmon_tests::background::get;
 use vigilmon_tests::browser::Browser;

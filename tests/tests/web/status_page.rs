@@ -1,4 +1,4 @@
-//! A public status page in a real browser, signed in nowhere.
+//! A public status page in a real browser, without signing in.
 
 use serde_json::json;
 use vigilmon_tests::background::get;

@@ -1,5 +1,5 @@
-//! Status pages in the dashboard: made, edited, posted on and removed in a real browser. What their readers see is not
-//! looked at here.
+//! Creating, editing, posting to and removing status pages in the dashboard, in a real browser. The
+//! public view is tested separately.
 
 use serde_json::json;
 use vigilmon_tests::background::get;

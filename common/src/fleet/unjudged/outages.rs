@@ -39,13 +39,11 @@ pub enum Condition {
     Down,
     /// There are no votes, or they disagree. Missing results never count as a recovery.
     Undetermined,
-    /// It is up.
     Recovered,
-    /// It has a global incident, which sends its own notifications.
+    /// The monitor has a global incident, which sends its own notifications.
     Superseded,
-    /// It was paused.
     Paused,
-    /// No monitor has its name any more.
+    /// The monitor was removed or renamed.
     Removed,
 }
 

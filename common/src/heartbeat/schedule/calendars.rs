@@ -1,7 +1,7 @@
-//! Schedules that are no crontab's: those of systemd timers and of Amazon EventBridge, in five fields.
+//! Converts systemd timer and Amazon EventBridge schedules to five-field cron expressions.
 //!
-//! What five fields cannot say has no spelling here, such as a year, or days that must be both a
-//! certain day of the month and a certain weekday.
+//! Cron cannot express everything, such as a year, or a day that must match both a day of the month
+//! and a weekday.
 
 use jiff::tz::TimeZone;
 
@@ -9,7 +9,7 @@ use super::pasted::Spelling;
 use super::reading;
 use crate::duration;
 
-/// Names that systemd has for common times.
+/// The shorthands that systemd defines.
 const NAMED: [(&str, &str); 9] = [
     ("minutely", "* * * * *"),
     ("hourly", "0 * * * *"),
@@ -21,10 +21,10 @@ const NAMED: [(&str, &str); 9] = [
     ("yearly", "0 0 1 1 *"),
     ("annually", "0 0 1 1 *"),
 ];
-/// EventBridge counts weekdays from 1, where cron has 0.
+/// EventBridge numbers weekdays from 1, and cron from 0.
 const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
-/// What stands behind `OnCalendar=`: `Mon..Fri *-*-* 02:00:00 Europe/Berlin`.
+/// Converts an `OnCalendar=` value, such as `Mon..Fri *-*-* 02:00:00 Europe/Berlin`.
 pub(super) fn systemd(text: &str) -> Option<Spelling> {
     let mut words: Vec<&str> = text.split_whitespace().collect();
     if words.is_empty() {
@@ -55,10 +55,10 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
     let time = words.next().unwrap_or("00:00");
     let mut time = time.split(':');
     let (hour, minute, second) = (time.next()?, time.next()?, time.next().unwrap_or("0"));
-    let is_over = time.next().is_none() && words.next().is_none();
-    // Here both must hold, and for cron either will do.
-    let is_either = day == "*" || weekday == "*";
-    if !is_over || !is_either || !matches!(second, "0" | "00") {
+    let is_fully_parsed = time.next().is_none() && words.next().is_none();
+    // systemd requires both day fields to match, while cron accepts either.
+    let has_wildcard_day = day == "*" || weekday == "*";
+    if !is_fully_parsed || !has_wildcard_day || !matches!(second, "0" | "00") {
         return None;
     }
     let fields = [minute, hour, day, month].map(field);
@@ -66,18 +66,18 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
     spelled(&[minute, hour, day, month, &weekday], tz)
 }
 
-/// What stands inside `cron(…)`: five fields and one for years.
+/// Converts the argument of `cron(…)`: five fields and a year.
 pub(super) fn eventbridge(text: &str) -> Option<Spelling> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let [minute, hour, day, month, weekday, _] = words[..] else {
         return None;
     };
     let item = |item: &str| {
-        // The number behind `#` or `/` is no weekday.
+        // The number after `#` or `/` is not a weekday.
         let (days, rest) = item.split_at(item.find(['#', '/']).unwrap_or(item.len()));
         let name = |c: char| {
-            let place = c.to_digit(10).and_then(|digit| digit.checked_sub(1));
-            let name = place.and_then(|place| WEEKDAYS.get(usize::try_from(place).ok()?));
+            let index = c.to_digit(10).and_then(|digit| digit.checked_sub(1));
+            let name = index.and_then(|index| WEEKDAYS.get(usize::try_from(index).ok()?));
             name.map_or_else(|| c.to_string(), |name| (*name).to_owned())
         };
         days.chars().map(name).collect::<String>() + rest
@@ -86,7 +86,7 @@ pub(super) fn eventbridge(text: &str) -> Option<Spelling> {
     spelled(&[minute, hour, day, month, &weekday.join(",")], None)
 }
 
-/// What stands inside `rate(…)`: `5 minutes`.
+/// Converts the argument of `rate(…)`, such as `5 minutes`.
 pub(super) fn rate(text: &str) -> Option<Spelling> {
     let every = duration::parse(text).ok()?;
     Some(Spelling {
@@ -95,7 +95,7 @@ pub(super) fn rate(text: &str) -> Option<Spelling> {
     })
 }
 
-/// As a cron expression, if it is one.
+/// A suggestion for `fields`, if they form a valid cron expression.
 fn spelled(fields: &[&str], tz: Option<String>) -> Option<Spelling> {
     let (cron, _) = reading::read_parts(fields).ok()?;
     Some(Spelling {

@@ -1,14 +1,14 @@
-//! Fields: which local times a cron expression names.
+//! Finds the local times that match a parsed cron expression.
 //!
-//! Of the two fields for days, both must fit where one of them begins with `*`, as in cron itself;
-//! otherwise one of them is enough.
+//! As in cron, both day fields must match if either starts with `*`. Otherwise, one match is
+//! enough.
 
 use jiff::civil::{Date, DateTime, Time};
 
-/// Dates are looked for so far ahead: a 29 February on a given weekday may be forty years away.
+/// The search horizon. February 29 on a particular weekday can be forty years away.
 const YEARS_AHEAD: i16 = 41;
 
-/// The five fields, read. Sets are bits.
+/// The five cron fields, as bit sets.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct Fields {
     pub(super) minutes: u64,
@@ -20,13 +20,13 @@ pub(super) struct Fields {
     /// The weekdays nearest to these days of the month.
     pub(super) near_days: u64,
     pub(super) months: u64,
-    /// From Sunday, bit 0.
+    /// Bit 0 is Sunday.
     pub(super) weekdays: u64,
-    /// The last ones of the month.
+    /// Weekdays that match only on their last occurrence in the month.
     pub(super) last_weekdays: u64,
-    /// The nth of the month: bit 7·(n − 1) + weekday.
+    /// The nth occurrence of a weekday in the month: bit 7·(n − 1) + weekday.
     pub(super) nth_weekdays: u64,
-    /// Whether one of the two fields for days begins with `*`.
+    /// Whether both day fields must match, because one starts with `*`.
     pub(super) both_days: bool,
 }
 
@@ -35,7 +35,7 @@ fn has(set: u64, value: i8) -> bool {
 }
 
 impl Fields {
-    /// The first local time that is named, from the minute `from` on.
+    /// The first matching local time in or after the minute of `from`.
     pub(super) fn first_from(&self, from: DateTime) -> Option<DateTime> {
         let last_year = from.year().saturating_add(YEARS_AHEAD);
         let mut date = from.date();
@@ -86,7 +86,7 @@ impl Fields {
             || self.near_days != 0 && self.is_near(date)
     }
 
-    /// Whether it is the weekday nearest to one of the days wanted, in the same month.
+    /// Whether `date` is the nearest weekday in its month to one of `near_days`.
     fn is_near(&self, date: Date) -> bool {
         let wanted = (1..=date.days_in_month()).filter(|day| has(self.near_days, *day));
         wanted.into_iter().any(|day| {

@@ -1,4 +1,4 @@
-//! Bounds of single fields, and how messages repeat what was given.
+//! Range checks for individual fields, and helpers for validation errors.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
@@ -51,7 +51,7 @@ pub(super) fn check_timeout(
     timeout
 }
 
-/// The timeout where the user says nothing: it follows from the interval.
+/// The default timeout for a check interval.
 #[must_use]
 pub fn default_timeout(every: Duration) -> Duration {
     every.min(TIMEOUT_DEFAULT)
@@ -117,15 +117,15 @@ pub(super) fn sorted(mut regions: Vec<Region>) -> Vec<Region> {
     regions
 }
 
-/// Nothing finer than a millisecond exists.
+/// Truncates to milliseconds, the resolution of all durations, and clamps to the maximum.
 pub(in crate::monitor) fn whole_millis(span: Duration) -> Duration {
     let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     Duration::from_millis(millis).min(duration::DURATION_MAX)
 }
 
-/// A value as a message repeats it: one line, not too long.
+/// Truncates a value and replaces its control characters, for quoting in an error.
 pub(crate) fn cut(text: &str) -> String {
-    /// Longest value that a message repeats, in characters.
+    /// In characters.
     const SHOWN_MAX: usize = 100;
     let clean = |c: char| if c.is_control() { '�' } else { c };
     let mut shown: String = text.chars().map(clean).take(SHOWN_MAX).collect();

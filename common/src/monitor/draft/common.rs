@@ -1,4 +1,4 @@
-//! What monitors and heartbeats have in common: name, severity, labels, channels.
+//! Validates the fields that monitors and heartbeats share: name, severity, labels and channels.
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,29 @@ use crate::monitor::Severity;
 use crate::name::{Name, composed};
 use crate::problem::Problems;
 
-/// Longest key of a label.
+/// In bytes.
 const LABEL_KEY_MAX: usize = 63;
-/// Longest value of a label.
+/// In characters.
 const LABEL_VALUE_MAX: usize = 200;
 
-/// The name.
-pub(crate) fn name(given: Option<&String>, what: &str, problems: &mut Problems) -> Option<Name> {
-    let Some(name) = given else {
+pub(crate) fn name(input: Option<&String>, what: &str, problems: &mut Problems) -> Option<Name> {
+    let Some(name) = input else {
         problems.add("name", format!("{what} needs a name"), "");
         return None;
     };
-    let refused = |error: crate::name::InvalidName| {
+    let reject = |error: crate::name::InvalidName| {
         problems.add(
             "name",
             format!("`{}` is not a valid name", cut(name)),
             error.to_string(),
         );
     };
-    Name::parse(name).map_err(refused).ok()
+    Name::parse(name).map_err(reject).ok()
 }
 
 /// `critical`, `warning` or `info`.
-pub(crate) fn severity(given: Option<&String>, problems: &mut Problems) -> Severity {
-    let Some(text) = given else {
+pub(crate) fn severity(input: Option<&String>, problems: &mut Problems) -> Severity {
+    let Some(text) = input else {
         return Severity::default();
     };
     text.trim().parse().unwrap_or_else(|_| {
@@ -42,12 +41,12 @@ pub(crate) fn severity(given: Option<&String>, problems: &mut Problems) -> Sever
     })
 }
 
-/// The labels, their values composed: one that looks the same is the same.
+/// Validates labels and normalizes their values, so that identical-looking values compare equal.
 pub(crate) fn labels(
-    given: Option<&BTreeMap<String, String>>,
+    input: Option<&BTreeMap<String, String>>,
     problems: &mut Problems,
 ) -> BTreeMap<String, String> {
-    let labels = given.cloned().unwrap_or_default();
+    let labels = input.cloned().unwrap_or_default();
     if labels.len() > LABELS_MAX {
         let message = format!("too many labels ({})", labels.len());
         problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
@@ -70,7 +69,7 @@ pub(crate) fn labels(
     }
     let kept = |value: String| {
         let composed = composed(&value);
-        // A few characters become two. A stored value of full length has to open again.
+        // Normalization expands a few characters. A stored value of maximum length must stay valid.
         match composed.chars().count() {
             0..=LABEL_VALUE_MAX => composed.into_owned(),
             _ => value,
@@ -80,14 +79,14 @@ pub(crate) fn labels(
     labels.map(|(key, value)| (key, kept(value))).collect()
 }
 
-/// Channels by name or id.
+/// Resolves channel names or IDs, and removes duplicates.
 pub(crate) fn notify(
-    given: Option<&Vec<String>>,
+    input: Option<&Vec<String>>,
     known: &Known<'_>,
     problems: &mut Problems,
 ) -> Vec<ChannelId> {
     let mut channels = Vec::new();
-    for text in given.into_iter().flatten().map(|text| text.trim()) {
+    for text in input.into_iter().flatten().map(|text| text.trim()) {
         let id = text.parse::<ChannelId>().ok();
         let found = match known.channels {
             Some(known) => id

@@ -1,13 +1,13 @@
-//! Where a server listens, as people write it or paste it.
+//! Parses server addresses in the forms that users type or paste.
 //!
-//! | given                            | understood as                                  |
-//! |----------------------------------|------------------------------------------------|
-//! | `db.internal:5432`               | itself                                         |
-//! | ` db.internal : 5432 `, `db 5432` | without the blanks                             |
-//! | `[2001:db8::1]:22`               | itself; without brackets nobody can tell a port |
-//! | `tcp://db:5432/`                 | `db:5432`                                      |
-//! | `postgres://me:secret@db/shop`   | `db:5432`: neither user nor database is kept   |
-//! | `bücher.example:443`             | `xn--bcher-kva.example:443`                    |
+//! | Input                             | Result                                       |
+//! |-----------------------------------|----------------------------------------------|
+//! | `db.internal:5432`                | unchanged                                    |
+//! | ` db.internal : 5432 `, `db 5432` | whitespace is removed                        |
+//! | `[2001:db8::1]:22`                | unchanged; brackets are required with a port |
+//! | `tcp://db:5432/`                  | `db:5432`                                    |
+//! | `postgres://me:secret@db/shop`    | `db:5432`; user and database are discarded   |
+//! | `bücher.example:443`              | `xn--bcher-kva.example:443`                  |
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -22,13 +22,13 @@ use crate::redact;
 use crate::text::Lookalike;
 use crate::text::is_pasted;
 
-/// Longest text that is read, in bytes. A name has 253 at most; connection strings are longer.
+/// Maximum input length, in bytes. Connection strings can exceed the 253 bytes of a hostname.
 const ADDRESS_MAX: usize = 2048;
-/// Longest name, and longest part of one, in bytes (RFC 1035, section 2.3.4).
+/// Maximum lengths of a hostname and of a label, in bytes (RFC 1035, section 2.3.4).
 const NAME_MAX: usize = 253;
 const LABEL_MAX: usize = 63;
 
-/// Ports of schemes, for URLs without one.
+/// Default ports by URL scheme.
 const PORTS: [(&str, u16); 23] = [
     ("http", 80),
     ("https", 443),
@@ -97,12 +97,12 @@ impl AddressUse {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct HostName {
     host: Host,
-    /// As URLs write it.
+    /// The host in URL syntax.
     text: String,
 }
 
 impl HostName {
-    /// A name in ASCII, or an address.
+    /// An ASCII hostname or an IP address.
     #[must_use]
     pub fn host(&self) -> Host<&str> {
         match &self.host {
@@ -112,13 +112,13 @@ impl HostName {
         }
     }
 
-    /// As URLs write it: IPv6 addresses in brackets.
+    /// The host in URL syntax, with brackets around an IPv6 address.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The address, where it is one.
+    /// The host, if it is an IP address.
     #[must_use]
     pub const fn ip(&self) -> Option<IpAddr> {
         match self.host {
@@ -128,17 +128,17 @@ impl HostName {
         }
     }
 
-    /// Takes what stands at a field of a draft: a host and nothing else.
-    pub(super) fn check(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<Self> {
-        let host = Self::alone(field, given.unwrap_or_default());
-        host.map_err(|refused| refused.note(field, problems)).ok()
+    /// Validates a draft field that must contain only a host.
+    pub(super) fn check(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<Self> {
+        let host = Self::alone(field, input.unwrap_or_default());
+        host.map_err(|error| error.note(field, problems)).ok()
     }
 
-    fn alone(field: &str, given: &str) -> Result<Self, Refused> {
+    fn alone(field: &str, input: &str) -> Result<Self, Refused> {
         let remedy = "use a name such as example.com";
         let Pasted {
             shown, place, path, ..
-        } = Pasted::read(given, field, remedy)?;
+        } = Pasted::read(input, field, remedy)?;
         let (host, port) = split(place);
         let host = Self::parse(&host, &shown, remedy)?;
         if port.is_some() || !matches!(path, "" | "/") {
@@ -187,34 +187,34 @@ pub struct HostPort {
 }
 
 impl HostPort {
-    /// The host: a name in ASCII, or an address.
+    /// An ASCII hostname or an IP address.
     #[must_use]
     pub fn host(&self) -> Host<&str> {
         self.name.host()
     }
 
-    /// The host as URLs write it: IPv6 addresses in brackets.
+    /// The host in URL syntax, with brackets around an IPv6 address.
     #[must_use]
     pub fn host_str(&self) -> &str {
         self.name.as_str()
     }
 
-    /// The port, from 1.
+    /// Never 0.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// The address, where the host is one.
+    /// The host, if it is an IP address.
     #[must_use]
     pub const fn ip(&self) -> Option<IpAddr> {
         self.name.ip()
     }
 
-    /// Reads a host and a port as people paste them; what is wrong is noted under `field`.
-    pub fn read(field: &str, given: &str, problems: &mut Problems) -> Option<Self> {
-        Self::parse(given, AddressUse::tcp(true))
-            .map_err(|refused| refused.note(field, problems))
+    /// Parses a host and port in any supported form. Problems are added under `field`.
+    pub fn read(field: &str, input: &str, problems: &mut Problems) -> Option<Self> {
+        Self::parse(input, AddressUse::tcp(true))
+            .map_err(|error| error.note(field, problems))
             .ok()
     }
 
@@ -226,33 +226,33 @@ impl HostPort {
             Ok(Self { name, port })
         });
         address
-            .map_err(|refused| refused.note(field, problems))
+            .map_err(|error| error.note(field, problems))
             .ok()
     }
 
-    /// Takes the `address` of a draft. `policy` is `None` where nobody connects to the host itself.
+    /// Validates a draft's `address`. `policy` is `None` if the check does not connect to the host.
     pub(super) fn check(
-        given: Option<&str>,
+        input: Option<&str>,
         usage: AddressUse,
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Option<Self> {
         const FIELD: &str = "address";
-        match Self::parse(given.unwrap_or_default(), usage) {
+        match Self::parse(input.unwrap_or_default(), usage) {
             Ok(address) => {
                 if let Some(policy) = policy {
                     check_host(FIELD, &address.host(), policy, problems);
                 }
                 Some(address)
             }
-            Err(refused) => {
-                refused.note(FIELD, problems);
+            Err(error) => {
+                error.note(FIELD, problems);
                 None
             }
         }
     }
 
-    fn parse(given: &str, usage: AddressUse) -> Result<Self, Refused> {
+    fn parse(input: &str, usage: AddressUse) -> Result<Self, Refused> {
         let remedy = "specify a host and port, such as db.internal:5432";
         let Pasted {
             text,
@@ -260,12 +260,12 @@ impl HostPort {
             scheme,
             place,
             path,
-        } = Pasted::read(given, "address", remedy)?;
+        } = Pasted::read(input, "address", remedy)?;
         let known = PORTS.iter().find(|(known, _)| *known == scheme);
         let known = known.map(|(_, port)| *port);
         let (host, port) = split(place);
         let port = match port {
-            // A password that is not encoded may end up there.
+            // An unencoded password can be mistaken for the port.
             Some(port) => read_port(&port, !text.contains('@'))?,
             None => known.ok_or_else(|| no_port(&shown, &host, usage.usual_port))?,
         };
@@ -279,7 +279,7 @@ impl HostPort {
         }
         let name = HostName::parse(&host, &shown, remedy)?;
         let address = Self { name, port };
-        // A database's name says nothing about its server, but a path on a web server is what people watch.
+        // A database name can be ignored, but a web path is probably what the user wants to check.
         if matches!(scheme.as_str(), "" | "http" | "https") && !matches!(path, "" | "/") {
             let message = format!("`{shown}` contains more than a host and port");
             let remedy = format!(
@@ -288,7 +288,7 @@ impl HostPort {
             );
             return Err(Refused::new(message, remedy));
         }
-        // The scheme is not kept, so it must not promise another check than the one that is made.
+        // The scheme is discarded, so it must not imply a different check from the one that runs.
         let implies_udp = UDP_SCHEMES.contains(&scheme.as_str());
         if usage.over_udp && !implies_udp && !scheme.is_empty() {
             let message = format!("`{shown}` is not a UDP address");
@@ -318,13 +318,13 @@ impl HostPort {
     }
 }
 
-/// What was pasted, taken apart.
+/// The components of an unvalidated address.
 struct Pasted<'a> {
-    /// Without what only came along.
+    /// The input without surrounding copy-and-paste artifacts.
     text: &'a str,
-    /// As an error may show it.
+    /// The redacted input, for errors.
     shown: String,
-    /// In lower case; empty where there is none.
+    /// Lowercase. Empty if absent.
     scheme: String,
     /// Host and port.
     place: &'a str,
@@ -332,9 +332,9 @@ struct Pasted<'a> {
 }
 
 impl<'a> Pasted<'a> {
-    /// Reads what was given for `what`.
-    fn read(given: &'a str, what: &str, remedy: &str) -> Result<Self, Refused> {
-        let text = given.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
+    /// Splits the input. `what` is its name in errors.
+    fn read(input: &'a str, what: &str, remedy: &str) -> Result<Self, Refused> {
+        let text = input.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
         if text.is_empty() {
             return Err(Refused::new(format!("the {what} is missing"), remedy));
         }
@@ -361,25 +361,25 @@ impl<'a> Pasted<'a> {
     }
 }
 
-/// Host and port as they stand there; an IPv6 address alone gets its brackets.
-fn split(place: &str) -> (String, Option<String>) {
-    let place = place.trim();
-    if place.parse::<Ipv6Addr>().is_ok() {
-        return (format!("[{place}]"), None);
+/// Splits host and port without validating them. Adds brackets to a bare IPv6 address.
+fn split(authority: &str) -> (String, Option<String>) {
+    let authority = authority.trim();
+    if authority.parse::<Ipv6Addr>().is_ok() {
+        return (format!("[{authority}]"), None);
     }
     let is_port = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    let parts = match place.rsplit_once(':') {
-        // The colon of an address, not of a port.
+    let parts = match authority.rsplit_once(':') {
+        // This colon is part of an IPv6 address.
         Some((_, after)) if after.ends_with(']') => None,
         Some(parts) => Some(parts),
-        // As `telnet` and `nc` take them.
-        None => place
+        // `HOST PORT`, as for `telnet` and `nc`.
+        None => authority
             .rsplit_once(char::is_whitespace)
             .filter(|(_, port)| is_port(port)),
     };
     match parts {
         Some((host, port)) => (host.trim().to_owned(), Some(port.trim().to_owned())),
-        None => (place.to_owned(), None),
+        None => (authority.to_owned(), None),
     }
 }
 
@@ -396,7 +396,7 @@ fn read_port(text: &str, may_be_shown: bool) -> Result<u16, Refused> {
 
 fn no_port(shown: &str, host: &str, usual_port: u16) -> Refused {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
-    // `::1:6379` is an address by itself, and seldom meant as one.
+    // `::1:6379` is a valid IPv6 address, but the last part is probably meant as a port.
     let meant = bare.rsplit_once(':').filter(|(ip, port)| {
         ip.parse::<Ipv6Addr>().is_ok() && port.parse::<u16>().is_ok_and(|port| port != 0)
     });
@@ -413,7 +413,6 @@ impl fmt::Display for HostPort {
     }
 }
 
-/// Why a text is no address.
 #[derive(Debug)]
 struct Refused {
     message: String,
@@ -445,7 +444,7 @@ mod tests {
 
     #[test]
     fn addresses_are_understood_as_people_write_and_paste_them() {
-        for (given, understood) in [
+        for (input, understood) in [
             ("db.internal:5432", "db.internal:5432"),
             ("  db.internal : 5432\n", "db.internal:5432"),
             ("db 5432", "db:5432"),
@@ -462,8 +461,8 @@ mod tests {
             ("bücher.example:443", "xn--bcher-kva.example:443"),
             ("_sip._tcp.example.com.:5060", "_sip._tcp.example.com.:5060"),
         ] {
-            let address = HostPort::parse(given, AddressUse::tcp(true))
-                .unwrap_or_else(|e| panic!("{given}: {e:?}"));
+            let address = HostPort::parse(input, AddressUse::tcp(true))
+                .unwrap_or_else(|e| panic!("{input}: {e:?}"));
             assert_eq!(address.to_string(), understood);
             assert_eq!(
                 HostPort::parse(understood, AddressUse::tcp(true)).unwrap(),
@@ -474,7 +473,7 @@ mod tests {
 
     #[test]
     fn a_message_says_what_is_missing_and_what_to_write() {
-        for (given, said) in [
+        for (input, said) in [
             ("", "the address is missing; specify a host"),
             ("db", "`db` has no port; use db:PORT"),
             ("tcp://db", "`tcp://db` has no port; use db:PORT"),
@@ -500,8 +499,8 @@ mod tests {
             ),
             ("exa\u{ad}mple.com:80", "a soft hyphen"),
         ] {
-            let refused = refused(given);
-            assert!(refused.contains(said), "{given}: {refused}");
+            let refused = refused(input);
+            assert!(refused.contains(said), "{input}: {refused}");
         }
         assert!(refused(&"a".repeat(5000)).contains("5000 bytes"));
         assert!(refused(&format!("{}:80", "a".repeat(64))).contains("malformed hostname"));
@@ -509,13 +508,13 @@ mod tests {
 
     #[test]
     fn no_message_repeats_a_password() {
-        for given in [
+        for input in [
             "app://me:hunter2@db/shop",
             "https://me:hunter2@db/shop",
             "me:hunter2@:5432",
             "redis://:hunter2/@cache:6379",
         ] {
-            assert!(!refused(given).contains("hunter2"), "{given}");
+            assert!(!refused(input).contains("hunter2"), "{input}");
         }
     }
 }

@@ -1,9 +1,8 @@
-//! Certificates that a monitor brings along, as PEM: the authorities by which its server is trusted, beside those of the
-//! agent's system, and the certificate with its key by which a check shows itself to the server.
+//! Validates a monitor's custom CA certificates and its client certificate and key for mTLS.
 //!
-//! They are kept as PEM with nothing beside the sections that count, so that a key that stands in the same file as its
-//! certificate is never shown with it. Whether a key fits its certificate takes cryptography: the caller brings it
-//! ([`Known`](crate::monitor::Known)).
+//! Only the relevant PEM sections are stored, so a key in the same file as its certificate is never
+//! displayed with it. Verifying that a key matches its certificate requires cryptography, which the
+//! caller provides ([`Known`](crate::monitor::Known)).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,10 +13,10 @@ use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
-/// Longest PEM of each, in bytes.
+/// Maximum size of each PEM field, in bytes.
 const PEM_MAX: usize = 16 * 1024;
 
-/// What a user gives. Empty texts are as good as absent.
+/// Unvalidated custom certificates. Empty strings count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct OwnCertificatesDraft {
     /// `--tls-ca FILE`.
@@ -28,26 +27,26 @@ pub struct OwnCertificatesDraft {
     pub key: Option<Secret>,
 }
 
-/// The certificates that a monitor brings along.
+/// A monitor's custom CA and client certificates, in PEM format.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct OwnCertificates {
-    /// Authorities that are trusted beside those of the agent's system.
+    /// CAs that are trusted in addition to the agent's system trust store.
     pub authorities: Option<String>,
-    /// How a check shows itself.
+    /// The client certificate for mTLS.
     pub client: Option<ClientCertificate>,
 }
 
 /// A certificate and its key.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct ClientCertificate {
-    /// The certificate, then those that lead to its authority.
+    /// The certificate chain, leaf first.
     pub certificate: String,
-    /// Its private key.
+    /// The private key.
     pub key: Secret,
 }
 
 impl OwnCertificatesDraft {
-    /// Each field, and whether it is given.
+    /// Each field name, and whether the field is set.
     pub(super) fn given(&self) -> [(&'static str, bool); 3] {
         let is_given = |text: Option<&str>| text.is_some_and(|text| !text.trim().is_empty());
         let key = self.key.as_ref().map(Secret::expose);
@@ -58,7 +57,7 @@ impl OwnCertificatesDraft {
         ]
     }
 
-    /// Takes them, or notes everything that is wrong.
+    /// Validates the certificates and adds all errors to `problems`.
     pub(super) fn check(&self, problems: &mut Problems) -> OwnCertificates {
         let authorities = certificates("tls_ca", self.authorities.as_deref(), problems);
         let certificate = certificates("client_cert", self.certificate.as_deref(), problems);
@@ -89,13 +88,12 @@ impl OwnCertificatesDraft {
 }
 
 impl OwnCertificates {
-    /// Whether there are none.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.authorities.is_none() && self.client.is_none()
     }
 
-    /// As fields of these names, in the order of the flags.
+    /// The CA, client certificate and client key as fields with these names.
     pub(super) fn fields(&self, names: [&'static str; 3]) -> [Field; 3] {
         let client = self.client.as_ref();
         let texts = [
@@ -107,7 +105,8 @@ impl OwnCertificates {
         std::array::from_fn(|index| Field::hidden(names[index], texts[index]))
     }
 
-    /// Writes them under three tags, the first one given. Of each a digest: they are long, and one is a secret.
+    /// Writes the check hash input under three consecutive tags, starting at `first`. Uses digests
+    /// because the values are long and the key is secret.
     pub(super) fn meaning(&self, fields: &mut MeaningBytes, first: u8) {
         let client = self.client.as_ref();
         let all = [
@@ -123,11 +122,11 @@ impl OwnCertificates {
     }
 }
 
-/// The certificates of a PEM and nothing else.
-fn certificates(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<String> {
-    let sections = sections(field, given?, problems)?;
-    let is_one = |section: &&Section| section.0 == SectionKind::Certificate;
-    let found: Vec<&Section> = sections.iter().filter(is_one).collect();
+/// Extracts the certificates from PEM data.
+fn certificates(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<String> {
+    let sections = sections(field, input?, problems)?;
+    let is_certificate = |section: &&Section| section.0 == SectionKind::Certificate;
+    let found: Vec<&Section> = sections.iter().filter(is_certificate).collect();
     if found.is_empty() {
         let message = match sections.first() {
             Some(_) => "the PEM data contains no certificate, only other blocks such as a key",
@@ -139,18 +138,18 @@ fn certificates(field: &str, given: Option<&str>, problems: &mut Problems) -> Op
         return None;
     }
     let pem: String = found.into_iter().map(written).collect();
-    // Its lines may be shorter now, and so more. What is kept must be taken again by agents and stores.
+    // Rewrapping can add lines, and the result must pass validation again in agents and stores.
     is_within_bound(field, &pem, problems).then_some(pem)
 }
 
-/// The private key of a PEM and nothing else. Nothing of it is repeated in a message.
-fn private_key(field: &str, given: &str, problems: &mut Problems) -> Option<Secret> {
-    let sections = sections(field, given, problems)?;
+/// Extracts the private key from PEM data. Errors never quote the input.
+fn private_key(field: &str, input: &str, problems: &mut Problems) -> Option<Secret> {
+    let sections = sections(field, input, problems)?;
     let key = sections
         .iter()
         .find(|(kind, _)| label(*kind).ends_with("PRIVATE KEY"));
     if key.is_none() {
-        let (message, remedy) = match given.contains("ENCRYPTED") {
+        let (message, remedy) = match input.contains("ENCRYPTED") {
             true => (
                 "passphrase-protected keys are not supported",
                 "remove the passphrase: openssl pkey -in KEY -out PLAIN",
@@ -166,7 +165,7 @@ fn private_key(field: &str, given: &str, problems: &mut Problems) -> Option<Secr
     is_within_bound(field, &pem, problems).then(|| Secret::new(pem))
 }
 
-/// Whether a PEM is as short as it must be; notes it where it is not.
+/// Whether the PEM data is within the size limit. Adds a problem if not.
 fn is_within_bound(field: &str, pem: &str, problems: &mut Problems) -> bool {
     let is_within = pem.len() <= PEM_MAX;
     if !is_within {
@@ -180,13 +179,13 @@ fn is_within_bound(field: &str, pem: &str, problems: &mut Problems) -> bool {
 
 type Section = (SectionKind, Vec<u8>);
 
-/// All sections of a PEM; `None` where nothing is given, or where it cannot be read, which is noted.
-fn sections(field: &str, given: &str, problems: &mut Problems) -> Option<Vec<Section>> {
-    if given.trim().is_empty() || !is_within_bound(field, given, problems) {
+/// Parses all PEM sections. Returns `None` for empty input, or after adding a problem.
+fn sections(field: &str, input: &str, problems: &mut Problems) -> Option<Vec<Section>> {
+    if input.trim().is_empty() || !is_within_bound(field, input, problems) {
         return None;
     }
-    // What was copied out of an indented file, or of a mail, has blanks around its lines.
-    let lines: Vec<&str> = given.lines().map(str::trim).collect();
+    // Lines copied from an indented file or an email have surrounding whitespace.
+    let lines: Vec<&str> = input.lines().map(str::trim).collect();
     let text = lines.join("\n");
     let read: Result<Vec<Section>, _> = Section::pem_slice_iter(text.as_bytes()).collect();
     if read.is_err() {
@@ -197,7 +196,6 @@ fn sections(field: &str, given: &str, problems: &mut Problems) -> Option<Vec<Sec
     read.ok()
 }
 
-/// A section as PEM has it.
 fn written((kind, der): &Section) -> String {
     const WIDTH: usize = 64;
     let label = label(*kind);
@@ -205,7 +203,7 @@ fn written((kind, der): &Section) -> String {
     let mut pem = format!("-----BEGIN {label}-----\n");
     let mut rest = text.as_str();
     while !rest.is_empty() {
-        // Base64 is ASCII: it may be cut anywhere.
+        // Base64 is ASCII, so every index is a character boundary.
         let (line, more) = rest.split_at(WIDTH.min(rest.len()));
         pem.extend([line, "\n"]);
         rest = more;
@@ -213,7 +211,7 @@ fn written((kind, der): &Section) -> String {
     pem + &format!("-----END {label}-----\n")
 }
 
-/// What stands behind `BEGIN` and `END`; empty for kinds of sections that are not kept.
+/// The label after `BEGIN` and `END`. Empty for section types that are discarded.
 fn label(kind: SectionKind) -> &'static str {
     const KEPT: [(SectionKind, &str); 4] = [
         (SectionKind::Certificate, "CERTIFICATE"),

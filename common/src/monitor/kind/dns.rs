@@ -1,14 +1,14 @@
-//! What a DNS monitor asks a name server, and what it demands of the answer.
+//! DNS checks: the query and the evaluation of the response.
 //!
-//! | answered                                          | outcome                        |
-//! |---------------------------------------------------|--------------------------------|
-//! | another response code than the one expected       | `dns_nxdomain`, or `dns_rcode` |
-//! | a refusal by the agent's own name server          | inconclusive                   |
-//! | no record of the type that was asked for          | `dns_answer`                   |
-//! | records, but not one of those that must be there  | `dns_answer`                   |
-//! | everything else                                   | judged by its latency          |
+//! Records may be in any order, and additional records are allowed.
 //!
-//! Records may come in any order, and others may be among them.
+//! | Response                              | Outcome                       |
+//! |---------------------------------------|-------------------------------|
+//! | An unexpected response code           | `dns_nxdomain` or `dns_rcode` |
+//! | REFUSED from the agent's own resolver | Inconclusive                  |
+//! | No record of the queried type         | `dns_answer`                  |
+//! | An expected record is missing         | `dns_answer`                  |
+//! | Anything else                         | Depends on the latency        |
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -32,7 +32,6 @@ mod record;
 pub use draft::DnsDraft;
 pub use record::{Answer, Data, Record};
 
-/// The port of name servers.
 pub(super) const PORT: u16 = 53;
 
 /// Why an untrusted project needs `server`: the agent's own resolver knows internal names.
@@ -42,32 +41,30 @@ pub const SERVER_REQUIRED: &str =
 pub const SERVER_REQUIRED_REMEDY: &str =
     "specify a public DNS server with --server, or select only the project's own regions";
 
-/// A question to one name server, and the assertions on its answer.
+/// A query to one name server, and the assertions on the response.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct DnsSpec {
-    /// The name that is asked for, in ASCII and without a dot at its end; `.` is the root.
+    /// The queried name, in ASCII and without a trailing dot. `.` is the root.
     pub name: String,
-    /// The type of records that is asked for.
+    /// The queried record type.
     pub record: Record,
-    /// The name server that is asked; `None`: the first one of the agent's system.
+    /// The name server. `None` selects the agent's first system resolver.
     pub server: Option<ConnectTo>,
-    /// How the question is sent first.
     pub transport: Transport,
     /// Records that must be among the answers.
     pub answers: Vec<Answer>,
-    /// The response code that is expected; only with `NOERROR` there are records.
+    /// The expected response code. Only `NOERROR` responses have records.
     pub rcode: Rcode,
-    /// How the server is reached, and how slow it may be.
+    /// Connection options and latency limits.
     pub options: Options,
 }
 
-/// What a name server answered.
+/// A DNS response.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Answered {
-    /// Its response code.
     pub rcode: Rcode,
-    /// The records of the type that was asked for.
+    /// The records of the queried type.
     pub records: Vec<Data>,
     /// The targets of the CNAME chain that starts at the queried name, in order. If the chain is a
     /// loop, the last target repeats an earlier name.
@@ -77,53 +74,53 @@ pub struct Answered {
 }
 
 impl DnsSpec {
-    /// The address of the name server, where one is named.
+    /// The address of the name server, if one is configured.
     #[must_use]
     pub fn server_address(&self) -> Option<SocketAddr> {
         let address = |server: ConnectTo| SocketAddr::new(server.ip, server.port.unwrap_or(PORT));
         self.server.map(address)
     }
 
-    /// Judges an answer that came after this time.
+    /// Evaluates a response and its latency.
     #[must_use]
-    pub fn judge(&self, answered: &Answered, took: Duration) -> Verdict {
-        let Err(outcome) = self.demands(answered) else {
-            return assertion::judge_latency(&self.options, took);
+    pub fn judge(&self, response: &Answered, latency: Duration) -> Verdict {
+        let Err(outcome) = self.demands(response) else {
+            return assertion::judge_latency(&self.options, latency);
         };
         let line = |answer: &Answer| {
-            let is_met = answered.records.iter().any(|data| answer.is_met_by(data));
-            let held = if is_met {
+            let is_met = response.records.iter().any(|data| answer.is_met_by(data));
+            let status = if is_met {
                 "ok"
             } else {
                 "failed, not in the response"
             };
-            format!("answer {answer}: {held}")
+            format!("answer {answer}: {status}")
         };
-        let rcode = match answered.rcode == self.rcode {
+        let rcode = match response.rcode == self.rcode {
             true => format!("rcode {}: ok", self.rcode),
-            false => format!("rcode {}: failed, got {}", self.rcode, answered.rcode),
+            false => format!("rcode {}: failed, got {}", self.rcode, response.rcode),
         };
         Verdict {
             outcome,
             assertions: std::iter::once(rcode)
                 .chain(self.answers.iter().map(line))
                 .collect(),
-            hint: self.hint(answered),
+            hint: self.hint(response),
         }
     }
 
-    /// What the first demand that is not met makes of the check.
-    fn demands(&self, answered: &Answered) -> Result<(), Outcome> {
+    /// Returns the outcome of the first failed assertion.
+    fn demands(&self, response: &Answered) -> Result<(), Outcome> {
         let Self { name, record, .. } = self;
         let down = |code, text: String| Err(Outcome::Down(Reason::new(code, text)));
-        let records = &answered.records;
+        let records = &response.records;
         let is_missing = |answer: &&Answer| !records.iter().any(|data| answer.is_met_by(data));
-        match answered.rcode {
+        match response.rcode {
             rcode if rcode == self.rcode => {}
             Rcode::NXDOMAIN => {
-                return down(ReasonCode::DnsNxdomain, self.nonexistent(answered));
+                return down(ReasonCode::DnsNxdomain, self.nonexistent(response));
             }
-            // It is said to the agent, not about the name.
+            // This is a problem with the agent's resolver, not with the name.
             Rcode::REFUSED if self.server.is_none() => {
                 let text = "the agent's resolver refused the query";
                 let reason = Reason::new(ReasonCode::AgentResolver, text);
@@ -138,17 +135,17 @@ impl DnsSpec {
             return Ok(());
         }
         if records.is_empty() {
-            return down(ReasonCode::DnsAnswer, self.no_records(answered));
+            return down(ReasonCode::DnsAnswer, self.no_records(response));
         }
         let Some(missing) = self.answers.iter().find(is_missing) else {
             return Ok(());
         };
-        let there = joined(", ", records.iter().map(ToString::to_string));
-        let via = match answered.aliases.last() {
+        let actual = joined(", ", records.iter().map(ToString::to_string));
+        let via = match response.aliases.last() {
             Some(target) if *record != Record::Cname => format!(" through a CNAME to {target}"),
             Some(_) | None => String::new(),
         };
-        let text = format!("{name} has no {record} record {missing} (got {there}{via})");
+        let text = format!("{name} has no {record} record {missing} (got {actual}{via})");
         down(ReasonCode::DnsAnswer, text)
     }
 }
@@ -158,8 +155,8 @@ impl Check for DnsSpec {
         "dns"
     }
 
-    /// The name. One server may answer for thousands of them, and while it is silent their checks must not wait for
-    /// each other.
+    /// The queried name, not the server. One server may serve thousands of names, whose checks must
+    /// not queue behind each other while it is unresponsive.
     fn host(&self) -> &str {
         &self.name
     }
@@ -168,7 +165,7 @@ impl Check for DnsSpec {
         self.server.map(|server| server.ip)
     }
 
-    /// As `dig` takes it.
+    /// Uses the argument syntax of `dig`.
     fn target(&self) -> String {
         let server = self.server.map(|server| format!(" @{server}"));
         format!(
@@ -229,18 +226,16 @@ impl Check for DnsSpec {
     }
 }
 
-/// How a question is sent first. An answer that does not fit a datagram is always fetched over TCP.
+/// The transport of the initial query. A truncated UDP response is always retried over TCP.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Transport {
-    /// In a datagram, as almost all questions are.
     #[default]
     Udp,
-    /// Over a connection.
     Tcp,
 }
 
 impl Transport {
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -264,23 +259,23 @@ impl FromStr for Transport {
     }
 }
 
-/// The response code of an answer, by its number.
+/// A DNS response code.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Rcode(pub u16);
 
 impl Rcode {
     /// The name exists.
     pub const NOERROR: Self = Self(0);
-    /// The server does not understand the question.
+    /// The server could not parse the query.
     pub const FORMERR: Self = Self(1);
     /// The server could not resolve the name.
     pub const SERVFAIL: Self = Self(2);
     /// The name does not exist.
     pub const NXDOMAIN: Self = Self(3);
-    /// The server does not answer this question to this client.
+    /// The server refuses this query from this client.
     pub const REFUSED: Self = Self(5);
 
-    /// The words of those that may be expected, by their numbers (RFC 1035, section 4.1.1).
+    /// The names of the codes that a check can expect, indexed by number (RFC 1035, section 4.1.1).
     const WORDS: [&str; 6] = [
         "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED",
     ];
@@ -298,9 +293,9 @@ impl fmt::Display for Rcode {
 impl FromStr for Rcode {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let is_it = |code: &Self| code.to_string().eq_ignore_ascii_case(text.trim());
+        let is_match = |code: &Self| code.to_string().eq_ignore_ascii_case(text.trim());
         let mut known = (0..).take(Self::WORDS.len()).map(Self);
-        known.find(is_it).ok_or_else(|| InvalidWord {
+        known.find(is_match).ok_or_else(|| InvalidWord {
             value: text.chars().take(40).collect(),
             allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP or REFUSED",
         })

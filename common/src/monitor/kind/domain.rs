@@ -80,7 +80,7 @@ impl Check for DomainSpec {
         "domain"
     }
 
-    /// Requests go to the registry, not to the domain. The top-level domain stands for its server.
+    /// Requests go to the registry, not to the domain. The top-level domain identifies its server.
     fn host(&self) -> &str {
         let host = self.rdap_url.as_ref().and_then(Url::host_str);
         host.unwrap_or_else(|| self.tld())
@@ -228,11 +228,11 @@ impl DomainDraft {
     }
 }
 
-fn check_name(given: Option<&str>, problems: &mut Problems) -> Option<String> {
+fn check_name(input: Option<&str>, problems: &mut Problems) -> Option<String> {
     const FIELD: &str = "name";
     // Users paste the address of their site.
-    let url = given.and_then(|given| Url::parse(given).ok());
-    let host = url.as_ref().and_then(Url::host_str).or(given);
+    let url = input.and_then(|input| Url::parse(input).ok());
+    let host = url.as_ref().and_then(Url::host_str).or(input);
     let host = HostName::check(FIELD, host, problems)?;
     let name = host.as_str().trim_end_matches('.');
     let (message, remedy) = match name.split('.').collect::<Vec<_>>()[..] {
@@ -314,20 +314,20 @@ mod tests {
 
     #[test]
     fn a_name_is_normalized() {
-        for (given, name) in [
+        for (input, name) in [
             (" Example.COM. ", "example.com"),
             ("https://example.com/pricing?plan=1", "example.com"),
             ("bücher.example", "xn--bcher-kva.example"),
             ("www.com", "www.com"),
             ("www.gov.uk", "www.gov.uk"),
         ] {
-            assert_eq!(check(given, "").unwrap().name, name);
+            assert_eq!(check(input, "").unwrap().name, name);
         }
     }
 
     #[test]
     fn a_name_that_cannot_be_registered_is_rejected_with_a_fix() {
-        for (given, fix) in [
+        for (input, fix) in [
             ("www.example.com", "use example.com"),
             ("https://www.example.co.uk/shop", "use example.co.uk"),
             ("example.com:443", "use example.com"),
@@ -336,7 +336,7 @@ mod tests {
             ("a/../b.com", "use a"),
             ("", "such as example.com"),
         ] {
-            let error = check(given, "").unwrap_err();
+            let error = check(input, "").unwrap_err();
             assert!(
                 error.starts_with("name: ") && error.ends_with(fix),
                 "{error}"

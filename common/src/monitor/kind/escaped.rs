@@ -1,14 +1,14 @@
-//! Bytes as users write them: text in which a backslash stands for what no flag or file can hold well.
+//! Parses and formats byte strings with backslash escapes.
 //!
-//! | written | stands for              |
-//! |---------|-------------------------|
-//! | `\r`    | carriage return         |
-//! | `\n`    | line feed               |
-//! | `\t`    | tab                     |
-//! | `\x1f`  | the byte of this number |
-//! | `\\`    | a backslash             |
+//! All other characters, including line breaks, are literal UTF-8.
 //!
-//! Everything else stands for itself in UTF-8, line ends included.
+//! | Escape | Byte                   |
+//! |--------|------------------------|
+//! | `\r`   | carriage return        |
+//! | `\n`   | line feed              |
+//! | `\t`   | tab                    |
+//! | `\x1f` | this hexadecimal value |
+//! | `\\`   | backslash              |
 
 use std::fmt;
 use std::str::FromStr;
@@ -22,24 +22,23 @@ const EXPECT_MAX: usize = 4096;
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Escaped(Vec<u8>);
 
-/// A backslash that stands for nothing.
+/// An invalid escape sequence.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid escape sequence")]
 pub struct UnknownEscape(String);
 
 impl UnknownEscape {
-    /// What may be written.
+    /// Lists the valid escape sequences.
     pub const REMEDY: &'static str = r"use \r, \n, \t, \x00 to \xff, or \\ for a backslash";
 }
 
 impl Escaped {
-    /// The bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }
 
-    /// Bytes that came from elsewhere, to be shown like these.
+    /// Wraps raw bytes to display them with escapes.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self(bytes.to_vec())
@@ -53,13 +52,13 @@ impl Escaped {
 }
 
 /// Validates the `send` field of a draft.
-pub(super) fn check_send(given: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
-    check("send", given, problems)
+pub(super) fn check_send(input: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
+    check("send", input, problems)
 }
 
 /// Validates the `expect` field of a draft.
-pub(super) fn check_expect(given: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
-    let expect = check("expect", given, problems)?;
+pub(super) fn check_expect(input: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
+    let expect = check("expect", input, problems)?;
     if expect.0.len() > EXPECT_MAX {
         let message = format!("the text is too long ({} bytes)", expect.0.len());
         problems.add("expect", message, format!("use at most {EXPECT_MAX} bytes"));
@@ -67,8 +66,8 @@ pub(super) fn check_expect(given: Option<&str>, problems: &mut Problems) -> Opti
     Some(expect)
 }
 
-fn check(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
-    let text = given.filter(|text| !text.is_empty())?;
+fn check(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<Escaped> {
+    let text = input.filter(|text| !text.is_empty())?;
     text.parse()
         .map_err(|error: UnknownEscape| {
             problems.add(field, error.to_string(), UnknownEscape::REMEDY);
@@ -91,7 +90,7 @@ impl FromStr for Escaped {
                 Some('\\') => Some(b'\\'),
                 Some('x') => {
                     let digits = after.get(1..3);
-                    // `from_str_radix` takes a sign as well.
+                    // `from_str_radix` would also accept a sign.
                     let digits = digits.filter(|two| two.bytes().all(|b| b.is_ascii_hexdigit()));
                     letters = after.get(3..).unwrap_or_default().chars();
                     digits.and_then(|digits| u8::from_str_radix(digits, 16).ok())
@@ -112,7 +111,7 @@ impl FromStr for Escaped {
 }
 
 impl fmt::Display for Escaped {
-    /// Writes what [`FromStr`] reads, in one line.
+    /// Writes a single line that round-trips through [`FromStr`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for chunk in self.0.utf8_chunks() {
             for letter in chunk.valid().chars() {
@@ -139,7 +138,7 @@ impl fmt::Display for Escaped {
 }
 
 impl fmt::Debug for Escaped {
-    /// What is sent may hold a password.
+    /// Shows only the length, because the bytes may contain a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
     }

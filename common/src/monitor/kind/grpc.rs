@@ -1,5 +1,5 @@
-//! What a monitor of a gRPC server asks: whether it, or one service of it, is SERVING by the health checking protocol
-//! (`grpc.health.v1`).
+//! The settings of gRPC checks, which use the health checking protocol (`grpc.health.v1`) to test
+//! whether a server or one of its services is SERVING.
 
 use super::address::{AddressUse, HostPort};
 use super::address_of;
@@ -17,10 +17,10 @@ use crate::redact::Secret;
 /// The capability to send `--header` and `--bearer` as metadata.
 pub(super) const METADATA: &str = "grpc.metadata";
 
-/// Longest name of a service, in bytes.
+/// Maximum length of a service name, in bytes.
 const SERVICE_MAX: usize = 1024;
 
-/// The flags of kind `grpc` as a user gives them.
+/// An unvalidated `grpc` check.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct GrpcDraft {
     /// `--grpc HOST:PORT`.
@@ -33,7 +33,7 @@ pub struct GrpcDraft {
     pub header: Option<Vec<String>>,
     /// `--bearer`.
     pub bearer: Option<Secret>,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -48,25 +48,23 @@ impl std::fmt::Debug for GrpcDraft {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct GrpcSpec {
-    /// Where the server listens.
     pub address: HostPort,
-    /// The service that is asked for; empty: the server as a whole.
+    /// Empty to check the server as a whole.
     pub service: String,
-    /// Whether it is asked over TLS.
     pub over_tls: bool,
     /// The metadata of the call, in order. `host` replaces the authority.
     pub headers: Vec<Header>,
     /// The token that is sent in the `authorization` metadata.
     pub bearer: Option<Secret>,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: Options,
 }
 
 impl GrpcDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `grpc`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `grpc` that is malformed, out of range, or a denied address.
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<GrpcSpec, Problems> {
         let mut problems = Problems::none();
         let over_tls = self.over_tls.unwrap_or_default();
@@ -78,8 +76,8 @@ impl GrpcDraft {
             &mut problems,
         );
         let service = self.service.as_deref().unwrap_or_default().trim();
-        let is_odd = |c: char| c.is_control() || c.is_whitespace() || c == '/';
-        if service.len() > SERVICE_MAX || service.contains(is_odd) {
+        let is_invalid = |c: char| c.is_control() || c.is_whitespace() || c == '/';
+        if service.len() > SERVICE_MAX || service.contains(is_invalid) {
             let message = format!("`{}` is not a valid service name", cut(service));
             let remedy = "use the name that the server registers, such as shop.v1.Cart";
             problems.add("service", message, remedy);

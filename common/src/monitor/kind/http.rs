@@ -1,7 +1,7 @@
-//! What an HTTP monitor asks and what it demands of the answer.
+//! The specification of an HTTP check: the request and the assertions on the response.
 //!
-//! Made only by checking a draft ([`HttpDraft`]), so its parts fit each other. Printing one
-//! shows no credential: not the user, not query values, headers or body.
+//! Validating an [`HttpDraft`] ensures that the settings are consistent. `Debug` omits everything
+//! that may be a credential: the user, query values, header values and the body.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -31,66 +31,61 @@ pub use super::options::{ConnectTo, DegradedLatency, IpFamily};
 pub use draft::HttpDraft;
 pub use extras::HttpExtras;
 
-/// The capability to ask one backend by its address: `--connect-to`.
+/// The capability for `--connect-to`.
 pub(super) const CONNECT_TO: &str = "http.connect_to";
-/// The capability to bring certificates along: `--tls-ca`, `--client-cert`.
+/// The capability for `--tls-ca` and `--client-cert`.
 pub(super) const OWN_CERTIFICATES: &str = "http.own_certificates";
 /// The capability for `--not-matches`.
 pub(super) const NOT_MATCHES: &str = "http.not_matches";
 /// The capability for the JSON operators `matches`, `in`, `missing` and `length`.
 pub(super) const JSON_OPERATORS: &str = "http.json_operators";
-/// Redirects that are followed unless the user or an expected 3xx says otherwise.
+/// The default redirect limit, unless a 3xx status is expected.
 pub const REDIRECTS_DEFAULT: u32 = 10;
 
-/// A request and the assertions on its answer.
+/// A request and the assertions on its response.
 #[derive(Clone, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct HttpSpec {
     /// An `http` or `https` URL without user info and fragment. WebSocket checks use `ws` or `wss`.
     pub url: Url,
-    /// The request's method.
     pub method: Method,
-    /// Headers beside those that a check sends by itself, in the user's order.
+    /// Headers in addition to those that the check sets, in the user's order.
     pub headers: Vec<Header>,
-    /// What is sent after the headers.
     pub body: Option<String>,
     /// User and password, sent as basic authentication; never together with `bearer`.
     pub basic: Option<Basic>,
     /// The token sent as bearer authentication.
     pub bearer: Option<Secret>,
-    /// How many redirects are followed; with 0 the redirect itself is the answer.
+    /// The redirect limit. With 0, the redirect response itself is evaluated.
     pub follow_redirects: u32,
-    /// Whether the server's certificate is taken as it is.
+    /// Whether to skip certificate verification.
     pub insecure: bool,
-    /// Over which version of IP the target is reached.
     pub ip: IpFamily,
-    /// Where connections to the URL's origin go, in place of what its host resolves to.
+    /// Overrides DNS resolution for connections to the URL's origin.
     pub connect_to: Option<ConnectTo>,
-    /// The statuses that are fine.
     pub expect_status: StatusSet,
-    /// Headers that the answer must have.
     pub expect_headers: Vec<ExpectHeader>,
-    /// Texts that the body must have.
+    /// Strings that the body must contain.
     pub contains: Vec<String>,
-    /// Texts that the body must not have.
+    /// Strings that the body must not contain.
     pub not_contains: Vec<String>,
-    /// Expressions that the body must match.
+    /// Regular expressions that the body must match.
     pub matches: Vec<Pattern>,
-    /// What must hold for the body as JSON.
+    /// Assertions on the JSON body.
     pub json: Vec<JsonAssertion>,
-    /// Slower than this is Down.
+    /// A slower response is Down.
     pub max_latency: Option<Duration>,
-    /// Slower than this is Degraded.
+    /// A slower response is Degraded.
     pub degraded_latency: Option<DegradedLatency>,
-    /// How long before the end of its certificate people are warned.
+    /// How long before the certificate expires to send warnings.
     pub cert_warn: ExpiryWarnings,
-    /// The certificates that the check brings along.
+    /// Custom CA and client certificates.
     pub own: OwnCertificates,
     extras: Option<Box<HttpExtras>>,
 }
 
 impl HttpSpec {
-    /// A GET of `url` that wants 2xx and nothing else; assertions are filled in by drafts.
+    /// A GET request for `url` whose only assertion is a 2xx status.
     #[must_use]
     pub fn to(url: Url) -> Self {
         Self {
@@ -129,17 +124,16 @@ impl HttpSpec {
         self.extras.get_or_insert_default()
     }
 
-    /// The address to connect to for `url`, one hop of the check; `None`: what its host resolves
-    /// to. A redirect to another origin leads away from the backend that was named.
+    /// The `connect_to` override for one request of the check. It does not apply after a redirect
+    /// to another origin.
     #[must_use]
     pub fn backend_of(&self, url: &Url) -> Option<ConnectTo> {
         self.connect_to
             .filter(|_| url.origin() == self.url.origin())
     }
 
-    /// What to do about a server that answered 421 because the URL has an address and the site's
-    /// name stands in a header: the name in the TLS handshake, by which it picks the site, is
-    /// missing.
+    /// The hint for a 421 response when the URL has an IP address and the hostname is in a `Host`
+    /// header. The server then receives no SNI by which to select the site.
     #[must_use]
     pub fn misdirected(&self, status: u16) -> Option<String> {
         const MISDIRECTED_REQUEST: u16 = 421;
@@ -151,7 +145,7 @@ impl HttpSpec {
         })
     }
 
-    /// How many redirects are followed where the user says nothing.
+    /// The default redirect limit for these expected statuses.
     #[must_use]
     pub fn default_redirects(expect_status: &StatusSet) -> u32 {
         if expect_status.expects_redirect() {
@@ -350,25 +344,22 @@ impl fmt::Debug for HttpSpec {
     }
 }
 
-/// The method of a request: a word of capital letters, not `CONNECT`.
+/// An HTTP method: uppercase letters, except `CONNECT`.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Method(String);
 
 impl Method {
-    /// Longest method, in letters.
     const LONGEST: usize = 20;
 
     pub(super) fn post() -> Self {
         Self("POST".to_owned())
     }
 
-    /// The word.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether answers to it have no body.
     #[must_use]
     pub fn is_head(&self) -> bool {
         self.0 == "HEAD"
@@ -402,9 +393,8 @@ impl FromStr for Method {
 /// A header of the request.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Header {
-    /// Its name in lower case.
+    /// Lowercase.
     pub name: String,
-    /// Its value.
     pub value: String,
 }
 
@@ -416,23 +406,21 @@ impl fmt::Debug for Header {
     }
 }
 
-/// A header that the answer must have.
+/// An assertion on a response header.
 ///
-/// Met by a value that is equal, or equal up to its parameters: `application/json` is met by
-/// `application/json; charset=utf-8`. An empty value asks only for the header.
+/// The value must be equal with or without its parameters: `application/json` matches
+/// `application/json; charset=utf-8`. An empty value only requires the header to be present.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ExpectHeader {
-    /// Its name in lower case.
+    /// Lowercase.
     pub name: String,
-    /// Its value.
     pub value: String,
 }
 
-/// User and password.
+/// Credentials for Basic authentication.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Basic {
-    /// The user; has no `:`.
+    /// Contains no `:`.
     pub user: String,
-    /// The password.
     pub password: Secret,
 }

@@ -26,16 +26,16 @@ impl MinValidity {
     /// Validates a duration and rounds it up to whole seconds. Zero disables the option.
     pub(super) fn check(
         field: &str,
-        given: Option<Duration>,
+        input: Option<Duration>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let given = given?;
-        if given > DURATION_MAX {
+        let input = input?;
+        if input > DURATION_MAX {
             let remedy = format!("use at most {}", duration::format(DURATION_MAX));
             problems.add(field, "the duration is too long", remedy);
             return None;
         }
-        let seconds = given.as_secs() + u64::from(given.subsec_nanos() > 0);
+        let seconds = input.as_secs() + u64::from(input.subsec_nanos() > 0);
         NonZeroU32::new(u32::try_from(seconds).ok()?).map(Self)
     }
 
@@ -107,15 +107,15 @@ mod tests {
     const DAY: Duration = Duration::from_hours(24);
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn check(given: Duration) -> Result<Option<MinValidity>, Problems> {
+    fn check(input: Duration) -> Result<Option<MinValidity>, Problems> {
         let mut problems = Problems::none();
-        let checked = MinValidity::check("min_validity", Some(given), &mut problems);
+        let checked = MinValidity::check("min_validity", Some(input), &mut problems);
         problems.or(checked)
     }
 
     #[test]
     fn a_duration_is_rounded_up_and_limited() {
-        let duration = |given| check(given).unwrap().map(MinValidity::duration);
+        let duration = |input| check(input).unwrap().map(MinValidity::duration);
         assert_eq!(duration(Duration::ZERO), None);
         assert_eq!(duration(Duration::from_millis(1)), Some(SECOND));
         assert_eq!(duration(DURATION_MAX), Some(DURATION_MAX));

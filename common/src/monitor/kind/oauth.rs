@@ -22,7 +22,7 @@ pub(super) const CAPABILITY: &str = "oauth";
 /// Maximum length of the client credentials, the scope and the audience, in bytes.
 const VALUE_MAX: usize = 4096;
 
-/// The OAuth2 settings as a user gives them. Empty strings count as absent.
+/// Unvalidated OAuth2 settings. Empty strings count as absent.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct OAuthDraft {
     /// `--oauth-token-url`.
@@ -127,8 +127,8 @@ impl OAuthDraft {
 
     fn check_token_url(&self, problems: &mut Problems) -> Option<Url> {
         const FIELD: &str = "oauth_token_url";
-        let given = self.token_url.as_deref();
-        let url = web_url::check(FIELD, given, &TOKEN_SCHEMES, problems)?;
+        let input = self.token_url.as_deref();
+        let url = web_url::check(FIELD, input, &TOKEN_SCHEMES, problems)?;
         if !url.username().is_empty() || url.password().is_some() {
             let remedy = "remove them, and use --oauth-client ID:SECRET";
             problems.add(FIELD, "the URL contains credentials", remedy);

@@ -1,7 +1,7 @@
-//! What kinds of checks have in common beside their own fields: over which version of IP the target is reached, how
-//! slow it may be, and, over TLS, which certificate and which address are taken.
+//! Options that check types share: IP version, resolver, latency limits, TLS settings and
+//! `connect_to`.
 //!
-//! `http` has these among its own fields and calls the same functions.
+//! HTTP checks store these in their own fields, and validate them with the same functions.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -23,7 +23,7 @@ use crate::monitor::draft::bounds::{cut, whole_millis};
 use crate::monitor::meaning::MeaningBytes;
 use crate::problem::{InvalidWord, Problems};
 
-/// The options as a user gives them. Empty texts, empty lists and zero durations are as good as absent.
+/// Unvalidated options. Empty strings, empty lists and zero durations count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct OptionsDraft {
     /// `--ip any|4|6`.
@@ -32,7 +32,7 @@ pub struct OptionsDraft {
     pub resolver: Option<String>,
     /// `--max-latency`.
     pub max_latency: Option<Duration>,
-    /// `--degraded-latency`: one or two.
+    /// `--degraded-latency`: one or two thresholds.
     pub degraded_latency: Option<Vec<Duration>>,
     /// `--insecure`.
     pub insecure: Option<bool>,
@@ -46,41 +46,40 @@ pub struct OptionsDraft {
     pub own: OwnCertificatesDraft,
 }
 
-/// The options, each valid. Those of TLS are set only where the check speaks it.
+/// Validated options. The TLS options are set only if the check uses TLS.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Options {
-    /// Over which version of IP the target is reached.
     pub ip: IpFamily,
     /// The DNS server that resolves the target instead of the system resolver.
     pub resolver: Option<Box<CustomResolver>>,
-    /// Slower than this is Down.
+    /// A slower response is Down.
     pub max_latency: Option<Duration>,
-    /// Slower than this is Degraded.
+    /// A slower response is Degraded.
     pub degraded_latency: Option<DegradedLatency>,
-    /// Whether the server's certificate is taken as it is.
+    /// Whether to skip certificate verification.
     pub insecure: bool,
-    /// Where connections go, in place of what the host resolves to.
+    /// Overrides DNS resolution of the host.
     pub connect_to: Option<ConnectTo>,
-    /// How long before the end of the server's certificate people are warned.
+    /// How long before the server's certificate expires to send warnings.
     pub cert_warn: ExpiryWarnings,
     /// The check fails if the server's certificate expires sooner than this.
     pub cert_min_validity: Option<MinValidity>,
-    /// The certificates that the check brings along.
+    /// Custom CA and client certificates.
     pub own: OwnCertificates,
 }
 
-/// Whether a check speaks TLS, and so has the options for it.
+/// Whether a check uses TLS, and therefore accepts the TLS options.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum SpeaksTls {
-    /// Its kind always does.
+    /// The check type always uses TLS.
     Always,
-    /// Its kind can, and this one does.
+    /// TLS is optional and enabled.
     Chosen,
-    /// Its kind can, and this one does not.
+    /// TLS is optional and disabled.
     NotChosen,
     /// TLS is off, and `--over-tls` is not the only way to enable it. The text describes how to.
     Disabled(&'static str),
-    /// Its kind never does.
+    /// The check type does not support TLS.
     Never,
 }
 
@@ -95,7 +94,7 @@ impl SpeaksTls {
         }
     }
 
-    /// By what stands at `over_tls`.
+    /// For a check whose `over_tls` setting selects TLS.
     #[must_use]
     pub const fn chosen(over_tls: bool) -> Self {
         if over_tls {
@@ -107,7 +106,7 @@ impl SpeaksTls {
 }
 
 impl OptionsDraft {
-    /// Makes options, or notes everything that is wrong.
+    /// Validates the options and adds all errors to `problems`.
     pub(super) fn check(
         &self,
         tls: SpeaksTls,
@@ -146,14 +145,14 @@ impl OptionsDraft {
             SpeaksTls::Disabled(remedy) => Some(remedy),
             SpeaksTls::Never => None,
         };
-        let given = [
+        let tls_options = [
             ("insecure", self.insecure == Some(true)),
             ("connect_to", self.names_backend()),
             ("cert_warn", self.warns()),
             ("cert_min_validity", cert_min_validity.is_some()),
         ];
-        let given = given.into_iter().chain(self.own.given());
-        for (field, _) in given.filter(|(_, is_given)| *is_given) {
+        let tls_options = tls_options.into_iter().chain(self.own.given());
+        for (field, _) in tls_options.filter(|(_, is_set)| *is_set) {
             let remedy = match enable_tls {
                 Some(enable_tls) => format!(
                     "{enable_tls}, or remove this option ({} clears a stored value)",
@@ -186,19 +185,18 @@ impl OptionsDraft {
         }
     }
 
-    /// Whether thresholds are given; zero alone takes stored ones away.
+    /// Whether `cert_warn` has thresholds. A single zero only clears the stored ones.
     fn warns(&self) -> bool {
-        let given = self.cert_warn.as_deref();
-        given.is_some_and(|given| given != [Duration::ZERO])
+        let thresholds = self.cert_warn.as_deref();
+        thresholds.is_some_and(|thresholds| thresholds != [Duration::ZERO])
     }
 
-    /// Whether connections go elsewhere than to the target's own host.
     pub(super) fn names_backend(&self) -> bool {
         named(self.connect_to.as_deref()).is_some()
     }
 }
 
-/// The flag and value that remove an option of TLS in an edit.
+/// The flag and value that clear a TLS option in an edit.
 fn clearing_flag(field: &str) -> String {
     let value = match field {
         "insecure" => "=false",
@@ -232,7 +230,7 @@ macro_rules! option_names {
 pub(super) use option_names;
 
 impl Options {
-    /// The address that connections go to, where that is known without a resolver.
+    /// The IP address to connect to, if it is known without a DNS lookup.
     pub(super) fn address(&self, target: &HostPort) -> Option<IpAddr> {
         let backend = self.connect_to.map(|backend| backend.ip);
         backend.or_else(|| target.ip())
@@ -253,13 +251,12 @@ impl Options {
             .with_resolver(self.resolver.as_deref())
     }
 
-    /// How long before the end of a certificate people are warned, where the check takes one.
+    /// The thresholds for certificate expiry warnings, if they apply to this check.
     pub(super) fn expiry_warnings(&self, over_tls: bool) -> Option<&ExpiryWarnings> {
         expiry_warnings(&self.cert_warn, self.insecure).filter(|_| over_tls)
     }
 
-    /// Writes them. Tags from 100 on are theirs; what is not set adds nothing. Warnings are no part of what a check
-    /// means.
+    /// Writes the check hash input, with tags from 100. Unset options and `cert_warn` are omitted.
     pub(super) fn meaning(&self, fields: &mut MeaningBytes) {
         if self.ip != IpFamily::Any {
             fields.text(100, self.ip.as_str());
@@ -319,9 +316,8 @@ impl Options {
     }
 }
 
-/// The version of IP.
-pub(super) fn ip_family(given: Option<&str>, problems: &mut Problems) -> IpFamily {
-    let Some(text) = given else {
+pub(super) fn ip_family(input: Option<&str>, problems: &mut Problems) -> IpFamily {
+    let Some(text) = input else {
         return IpFamily::default();
     };
     text.trim().parse().unwrap_or_else(|error: InvalidWord| {
@@ -330,7 +326,7 @@ pub(super) fn ip_family(given: Option<&str>, problems: &mut Problems) -> IpFamil
     })
 }
 
-/// How slow an answer may be: the limit of Down, and those of Degraded.
+/// Validates `max_latency` and the `degraded_latency` thresholds.
 pub(super) fn latency(
     max: Option<Duration>,
     degraded: Option<&[Duration]>,
@@ -370,50 +366,50 @@ pub(super) fn latency(
     (max, thresholds)
 }
 
-/// The thresholds as users write them.
+/// Formats the latency thresholds in their input syntax.
 pub(super) fn thresholds(degraded: Option<DegradedLatency>) -> String {
     let spans = degraded.into_iter();
     let spans = spans.flat_map(|limit| std::iter::once(limit.warning).chain(limit.critical));
     joined(",", spans.map(duration::format))
 }
 
-/// The warnings of a check over TLS. Who takes any certificate hears of its end only if he says so.
-pub(super) fn expiry_warnings(said: &ExpiryWarnings, insecure: bool) -> Option<&ExpiryWarnings> {
-    (!insecure || *said != ExpiryWarnings::default()).then_some(said)
+/// The effective expiry warnings of a TLS check. With `insecure`, only non-default thresholds
+/// apply.
+pub(super) fn expiry_warnings(configured: &ExpiryWarnings, insecure: bool) -> Option<&ExpiryWarnings> {
+    (!insecure || *configured != ExpiryWarnings::default()).then_some(configured)
 }
 
-/// The warnings as users write them.
-pub(super) fn warnings(said: &ExpiryWarnings) -> String {
-    joined(",", said.given().into_iter().map(duration::format))
+/// Formats the expiry thresholds in their input syntax.
+pub(super) fn warnings(configured: &ExpiryWarnings) -> String {
+    joined(",", configured.given().into_iter().map(duration::format))
 }
 
-/// A backend that is named; an empty text names none.
-pub(super) fn named(connect_to: Option<&str>) -> Option<&str> {
-    connect_to.map(str::trim).filter(|text| !text.is_empty())
+/// Trims an optional value, and treats an empty string as absent.
+pub(super) fn named(value: Option<&str>) -> Option<&str> {
+    value.map(str::trim).filter(|text| !text.is_empty())
 }
 
-/// The one backend that is to be asked. A name is refused: it would be resolved, which is what the
-/// monitor's own host is for.
+/// Validates `connect_to`. Hostnames are rejected, because the option exists to bypass DNS.
 pub(super) fn connect_to(
-    given: Option<&str>,
+    input: Option<&str>,
     family: IpFamily,
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<ConnectTo> {
     let remedy = "specify an IP address with an optional port, such as 192.0.2.10:8443";
-    server("connect_to", remedy, given, family, policy, problems)
+    server("connect_to", remedy, input, family, policy, problems)
 }
 
-/// The address of a server that stands at a field; an empty text names none.
+/// Validates an `IP[:PORT]` field. An empty string counts as absent.
 pub(super) fn server(
     field: &str,
     remedy: &str,
-    given: Option<&str>,
+    input: Option<&str>,
     family: IpFamily,
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<ConnectTo> {
-    let text = named(given)?;
+    let text = named(input)?;
     let Ok(backend) = text.parse::<ConnectTo>() else {
         let message = format!("`{}` is not a valid server address", cut(text));
         problems.add(field, message, remedy);
@@ -436,14 +432,14 @@ pub(super) fn server(
     Some(backend)
 }
 
-/// Notes a host that no agent may reach: `localhost` and literal addresses need no resolver to be known as denied.
+/// Applies the address policy to hosts that need no DNS lookup: `localhost` and IP addresses.
 pub(super) fn check_host(
     field: &str,
     host: &Host<&str>,
     policy: &AddressPolicy,
     problems: &mut Problems,
 ) {
-    let named: Vec<IpAddr> = match host {
+    let addresses: Vec<IpAddr> = match host {
         Host::Ipv4(ip) => vec![(*ip).into()],
         Host::Ipv6(ip) => vec![(*ip).into()],
         Host::Domain(name) if is_localhost(name) => {
@@ -451,7 +447,7 @@ pub(super) fn check_host(
         }
         Host::Domain(_) => return,
     };
-    let denied: Result<Vec<_>, ()> = named
+    let denied: Result<Vec<_>, ()> = addresses
         .iter()
         .map(|ip| policy.check(*ip).err().ok_or(()))
         .collect();
@@ -466,26 +462,24 @@ fn is_localhost(name: &str) -> bool {
     name == "localhost" || name.ends_with(".localhost")
 }
 
-pub(super) fn joined(between: &str, texts: impl Iterator<Item = String>) -> String {
-    texts.collect::<Vec<_>>().join(between)
+pub(super) fn joined(separator: &str, texts: impl Iterator<Item = String>) -> String {
+    texts.collect::<Vec<_>>().join(separator)
 }
 
-/// One or two latencies above which an answer is Degraded.
+/// One or two latency thresholds above which a response is Degraded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct DegradedLatency {
-    /// Above this it is worth a warning.
     pub warning: Duration,
-    /// Above this it is critical; longer than `warning`.
+    /// Greater than `warning`.
     pub critical: Option<Duration>,
 }
 
-/// One backend, by its address: `192.0.2.10`, `192.0.2.10:8443`, `2001:db8::10`,
+/// The address of a specific backend: `192.0.2.10`, `192.0.2.10:8443`, `2001:db8::10`,
 /// `[2001:db8::10]:8443`.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct ConnectTo {
-    /// Its address.
     pub ip: IpAddr,
-    /// Its port, where that is not the URL's.
+    /// Overrides the target's port.
     pub port: Option<u16>,
 }
 
@@ -520,10 +514,10 @@ impl FromStr for ConnectTo {
     }
 }
 
-/// Over which version of IP a target is reached.
+/// The IP version used to reach a target.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum IpFamily {
-    /// Whichever answers first.
+    /// Whichever connects first.
     #[default]
     Any,
     /// Only IPv4.
@@ -543,7 +537,7 @@ impl IpFamily {
         }
     }
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

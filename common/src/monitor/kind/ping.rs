@@ -1,6 +1,7 @@
-//! What a ping monitor sends, and how much of it may be lost.
+//! Ping checks: their settings and the evaluation of packet loss.
 //!
-//! Latency is the mean round trip, not the length of the check: the pauses between packets are ours.
+//! Latency is the mean round-trip time, because the check's duration includes the pauses between
+//! packets.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -22,37 +23,34 @@ use crate::problem::Problems;
 
 /// The capability to send pings, which the agent's system must permit.
 pub const CAPABILITY: &str = "ping";
-/// How many packets are sent where the user says nothing.
 const PACKETS_DEFAULT: u8 = 3;
-/// Most packets of one check.
 const PACKETS_MAX: u8 = 20;
 
-/// Echo requests to a host, and how many of them may stay without a reply.
+/// ICMP echo requests to a host, with a packet loss limit.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct PingSpec {
-    /// The host.
     pub host: HostName,
-    /// How many packets are sent, from 1.
+    /// The number of packets to send, at least 1.
     pub packets: u8,
-    /// More loss than this is Down.
+    /// Higher loss is Down.
     pub max_loss: Percent,
-    /// How the host is reached, and how long a round trip may be.
+    /// Connection options and latency limits.
     pub options: Options,
 }
 
 impl PingSpec {
-    /// Judges the replies by their round trips.
+    /// Evaluates a check from the round-trip times of its replies.
     #[must_use]
     pub fn judge(&self, round_trips: &[Duration]) -> Verdict {
         let sent = usize::from(self.packets);
         let lost = sent.saturating_sub(round_trips.len());
         if Percent::of(lost, sent) > self.max_loss {
             let text = format!("{lost} of {} lost", counted(sent, "packet"));
-            let said = format!("max_loss {}: failed, {text}", self.max_loss);
+            let summary = format!("max_loss {}: failed, {text}", self.max_loss);
             return Verdict {
                 outcome: Outcome::Down(Reason::new(ReasonCode::PingLoss, text)),
-                assertions: vec![said],
+                assertions: vec![summary],
                 hint: String::new(),
             };
         }
@@ -60,7 +58,7 @@ impl PingSpec {
     }
 }
 
-/// The mean of round trips; zero where there is none.
+/// The mean round-trip time, or zero without replies.
 #[must_use]
 pub fn mean(round_trips: &[Duration]) -> Duration {
     let count = u32::try_from(round_trips.len()).unwrap_or(u32::MAX);
@@ -119,7 +117,7 @@ impl Check for PingSpec {
     }
 }
 
-/// The flags of kind `ping` as a user gives them. Empty texts are as good as absent.
+/// An unvalidated `ping` check. Empty strings count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct PingDraft {
     /// `--ping HOST`, `ping.host`.
@@ -128,15 +126,15 @@ pub struct PingDraft {
     pub packets: Option<u32>,
     /// `--max-loss 50%`.
     pub max_loss: Option<String>,
-    /// What it shares with other kinds.
+    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
 impl PingDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `ping`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `ping` that is malformed, out of range, or a denied address.
     pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<PingSpec, Problems> {
         const HOST: &str = "host";
         let mut problems = Problems::none();
@@ -208,8 +206,8 @@ impl Percent {
         Self(u8::try_from(percent).unwrap_or(100))
     }
 
-    /// Reads `50%`, `50 %`, `50`, `33.3%` and `33,3 %`. A fraction without `%` may be meant as a share of one, so it is
-    /// refused.
+    /// Parses `50%`, `50 %`, `50`, `33.3%` and `33,3 %`. A fraction without `%` is rejected,
+    /// because `0.5` could mean 50%.
     fn parse(text: &str) -> Option<Self> {
         let number = text.trim().strip_suffix('%');
         let has_sign = number.is_some();
@@ -228,7 +226,6 @@ impl Percent {
 }
 
 impl Default for Percent {
-    /// Half.
     fn default() -> Self {
         Self(50)
     }
@@ -286,14 +283,14 @@ mod tests {
             max_loss: Some("half".to_owned()),
             ..to("example.com:443")
         };
-        let said = draft.check(None).unwrap_err().to_string();
+        let summary = draft.check(None).unwrap_err().to_string();
         for part in [
             "host: ",
             "use example.com",
             "packets: 0 is out of range",
             "max_loss: `half`",
         ] {
-            assert!(said.contains(part), "{part}: {said}");
+            assert!(summary.contains(part), "{part}: {summary}");
         }
     }
 

@@ -56,7 +56,6 @@ impl ProxyProtocol {
 /// The proxy of a check. `Display` and `Debug` omit the credentials.
 #[derive(Clone, Eq, PartialEq)]
 pub struct CheckProxy {
-    /// The proxy's protocol.
     pub protocol: ProxyProtocol,
     /// The proxy's host and port.
     pub server: HostPort,
@@ -67,12 +66,12 @@ pub struct CheckProxy {
 impl CheckProxy {
     /// Parses a proxy URL. An empty value selects a direct connection.
     pub(super) fn check(
-        given: Option<&Secret>,
+        input: Option<&Secret>,
         family: IpFamily,
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let text = Some(given?.expose().trim()).filter(|text| !text.is_empty())?;
+        let text = Some(input?.expose().trim()).filter(|text| !text.is_empty())?;
         let proxy = Self::parse(text)
             .map_err(|message| problems.add(FIELD, message, REMEDY))
             .ok()?;

@@ -29,11 +29,11 @@ pub struct CustomResolver {
 impl CustomResolver {
     /// Parses `[udp://|tcp://]IP[:PORT]`. An empty value selects the system resolver.
     pub(super) fn check(
-        given: Option<&str>,
+        input: Option<&str>,
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let text = options::named(given)?;
+        let text = options::named(input)?;
         let (scheme, server) = text.split_once("://").unwrap_or(("udp", text));
         let server = server.trim_end_matches('/').trim();
         // A URL that was entered by mistake can contain a password.

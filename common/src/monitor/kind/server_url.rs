@@ -247,12 +247,12 @@ impl UrlSyntax {
     }
 
     /// Also accepts the forms `jdbc:postgresql` and `postgresql+psycopg`.
-    fn scheme(&self, given: Option<&str>) -> Result<&'static Scheme, Invalid> {
+    fn scheme(&self, input: Option<&str>) -> Result<&'static Scheme, Invalid> {
         /// Suffixes that select a different transport instead of a client library.
         const TRANSPORTS: [&str; 6] = ["ssl", "tls", "ws", "wss", "sentinel", "srv"];
         let schemes = self.schemes;
-        let given = given.map_or(schemes[0].name.to_owned(), str::to_ascii_lowercase);
-        let name = given.strip_prefix("jdbc:").unwrap_or(&given);
+        let input = input.map_or(schemes[0].name.to_owned(), str::to_ascii_lowercase);
+        let name = input.strip_prefix("jdbc:").unwrap_or(&input);
         let (name, suffix) = name.split_once('+').unwrap_or((name, ""));
         if name == "unix" || matches!(suffix, "unix" | "socket") {
             return Err(Invalid::unix_socket());
@@ -263,8 +263,8 @@ impl UrlSyntax {
             .filter(|_| !TRANSPORTS.contains(&suffix))
             .ok_or_else(|| {
                 let is_word = |c: char| c.is_ascii_alphanumeric() || c == '+';
-                let message = match given.len() <= 32 && given.chars().all(is_word) {
-                    true => format!("this check type does not support `{given}://`"),
+                let message = match input.len() <= 32 && input.chars().all(is_word) {
+                    true => format!("this check type does not support `{input}://`"),
                     false => "the URL has an unsupported scheme".to_owned(),
                 };
                 // Such as `postgresql` or `rediss`.

@@ -156,11 +156,11 @@ impl SqlDraft {
 
 fn check_text(
     field: &str,
-    given: Option<&str>,
+    input: Option<&str>,
     max: usize,
     problems: &mut Problems,
 ) -> Option<String> {
-    let text = given.filter(|text| !text.is_empty())?;
+    let text = input.filter(|text| !text.is_empty())?;
     if text.len() > max {
         let message = format!("the text is too long ({} bytes)", text.len());
         problems.add(field, message, format!("use at most {max} bytes"));
@@ -289,8 +289,8 @@ mod tests {
             ("?sslMode=VERIFY_CA", "?sslmode=verify-ca"),
             ("?ssl-mode=VERIFY_IDENTITY", "?sslmode=verify-full"),
         ] {
-            let given = draft(SqlProtocol::Mysql, &format!("mariadb://db/shop{query}"));
-            let spec = given.check(None).unwrap();
+            let input = draft(SqlProtocol::Mysql, &format!("mariadb://db/shop{query}"));
+            let spec = input.check(None).unwrap();
             assert_eq!(spec.to_url(), format!("mysql://db:3306/shop{canonical}"));
             let again = draft(SqlProtocol::Mysql, &spec.to_url());
             assert_eq!(again.check(None).unwrap(), spec);
@@ -300,8 +300,8 @@ mod tests {
     #[test]
     fn an_ignored_tls_parameter_gets_a_warning_about_sslmode() {
         for (query, expected) in [("useSSL=true", true), ("charset=utf8", false)] {
-            let given = draft(SqlProtocol::Mysql, &format!("jdbc:mysql://db?{query}"));
-            let warnings = given.check(None).unwrap().own_warnings().concat();
+            let input = draft(SqlProtocol::Mysql, &format!("jdbc:mysql://db?{query}"));
+            let warnings = input.check(None).unwrap().own_warnings().concat();
             assert_eq!(warnings.contains("sslmode=require"), expected, "{warnings}");
         }
     }

@@ -1,4 +1,4 @@
-//! What a monitor of a port asks: a connection, or a text that the server answers.
+//! The settings of TCP checks: a connection, optionally with a request and an expected response.
 
 use super::address::{AddressUse, HostPort};
 use super::address_of;
@@ -12,7 +12,7 @@ use crate::problem::Problems;
 
 const MYSQL_PORT: u16 = 3306;
 
-/// The flags of kind `tcp` as a user gives them. Empty texts are as good as absent.
+/// An unvalidated `tcp` check. Empty strings count as absent.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct TcpDraft {
     /// `--tcp HOST:PORT`.
@@ -23,38 +23,36 @@ pub struct TcpDraft {
     pub send: Option<String>,
     /// `--expect`.
     pub expect: Option<String>,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
 impl std::fmt::Debug for TcpDraft {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // The address may be a connection string, and what is sent may hold a password.
+        // The address and the payload may contain a password.
         f.debug_struct("TcpDraft").finish_non_exhaustive()
     }
 }
 
-/// A connection, what is sent on it, and what must come back.
+/// A valid `tcp` check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct TcpSpec {
-    /// Where the server listens.
     pub address: HostPort,
-    /// Whether all of it goes over TLS.
     pub over_tls: bool,
-    /// What is sent first.
+    /// The bytes to send after connecting.
     pub send: Option<Escaped>,
-    /// What must be in the answer; without it a connection is enough.
+    /// The bytes that the response must contain. If unset, a connection is sufficient.
     pub expect: Option<Escaped>,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: Options,
 }
 
 impl TcpDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `tcp`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `tcp` that is malformed, out of range, or a denied address.
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<TcpSpec, Problems> {
         let mut problems = Problems::none();
         let over_tls = self.over_tls.unwrap_or_default();

@@ -1,4 +1,5 @@
-//! What a monitor of a certificate asks: a handshake with a certificate that is trusted, for the name, and in date.
+//! The settings of TLS checks, which require a trusted, currently valid certificate for the
+//! hostname.
 
 use super::address::{AddressUse, HostPort};
 use super::address_of;
@@ -9,12 +10,12 @@ use crate::difference::Field;
 use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
 
-/// The flags of kind `tls` as a user gives them.
+/// An unvalidated `tls` check.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct TlsDraft {
     /// `--tls HOST:PORT`.
     pub address: Option<String>,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -25,21 +26,20 @@ impl std::fmt::Debug for TlsDraft {
     }
 }
 
-/// A handshake.
+/// A valid `tls` check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct TlsSpec {
-    /// Where the server listens.
     pub address: HostPort,
-    /// What it has in common with other kinds.
+    /// The options that check types share.
     pub options: Options,
 }
 
 impl TlsDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `tls`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `tls` that is malformed, out of range, or a denied address.
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<TlsSpec, Problems> {
         let mut problems = Problems::none();
         let address = address_of(

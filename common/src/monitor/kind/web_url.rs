@@ -41,11 +41,11 @@ pub(super) const WS_SCHEMES: Schemes = Schemes {
 /// Returns the URL without its fragment. The caller applies the address policy.
 pub(super) fn check(
     field: &str,
-    given: Option<&str>,
+    input: Option<&str>,
     schemes: &Schemes,
     problems: &mut Problems,
 ) -> Option<Url> {
-    let text = given.unwrap_or_default().trim();
+    let text = input.unwrap_or_default().trim();
     let parsed = schemes.parse(text);
     let parsed = parsed.map_err(|(message, remedy)| problems.add(field, message, remedy));
     let mut url = parsed.ok()?;

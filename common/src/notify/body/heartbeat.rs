@@ -1,4 +1,4 @@
-//! The heartbeat within an event: what was expected of its job, and what came.
+//! The heartbeat section of a webhook payload: the schedule and the last ping.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,8 +6,8 @@ use super::Seconds;
 use crate::heartbeat::{HeartbeatFacts, Schedule};
 use crate::time::Time;
 
-/// A heartbeat within an event, as it stood after the transition. It has either
-/// `expected_every_seconds`, or `cron` with `time_zone`.
+/// The state of a heartbeat after the transition. It has either `expected_every_seconds`, or `cron`
+/// with `time_zone`.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct HeartbeatPart {
     pub state: String,
@@ -19,9 +19,9 @@ pub struct HeartbeatPart {
     pub time_zone: Option<String>,
     pub grace_seconds: Seconds,
     pub last_ping_at: Option<Time>,
-    /// When the ping was expected that did not come.
+    /// When the missed ping was due.
     pub due_at: Option<Time>,
-    /// How late it was when that was decided.
+    /// How late the ping was at the time of the decision.
     pub late_seconds: Option<Seconds>,
 }
 

@@ -1,46 +1,43 @@
-//! What an attempt met, and when the next one is due.
+//! The outcomes of delivery attempts, and retry backoff.
 
 use std::time::Duration;
 
-/// Shortest time between two attempts of a row, and the base of the backoff.
+/// The minimum retry delay, and the base of the backoff.
 pub const RETRY_MIN: Duration = Duration::from_secs(5);
-/// Longest time that the backoff puts between two attempts of a row.
+/// The maximum backoff.
 pub const RETRY_MAX: Duration = Duration::from_secs(3_600);
 
-/// Most receivers whose refusals are told in one line.
+/// The maximum number of rejected recipients listed in an error.
 const NAMED_MAX: usize = 10;
 
-/// What an attempt met.
+/// The outcome of a delivery attempt.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Answer {
-    /// The receiver took it.
     Delivered,
-    /// The receiver did not take it, or was not reached.
+    /// The destination rejected the notification or was unreachable.
     Failed(Failure),
-    /// The receivers of a channel that has several answered each for itself.
+    /// Per-recipient outcomes, for a channel with several recipients.
     ByReceiver {
-        /// Whether any of them took it.
+        /// Whether any recipient accepted the notification.
         reached: bool,
-        /// Those that did not.
         refusals: Vec<Refusal>,
     },
-    /// Nothing was tried, and why: the channel is switched off or gone.
+    /// Not attempted because the channel is disabled or removed. Contains the reason.
     Withheld(String),
-    /// The receiver has no use for this event, and why. Nothing failed, so no fallback hears of it.
+    /// The channel does not handle this event. Contains the reason. This is not a failure, so the
+    /// fallback channel gets no copy.
     Skipped(String),
 }
 
-/// What an attempt met, and a line about it for people.
+/// The outcome of a delivery attempt, with a description.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Attempted {
-    /// What it met.
     pub answer: Answer,
-    /// The line; carries no secret.
+    /// One human-readable line, without secrets.
     pub detail: String,
 }
 
 impl Attempted {
-    /// The receiver took it.
     #[must_use]
     pub fn delivered(detail: impl Into<String>) -> Self {
         Self {
@@ -49,7 +46,6 @@ impl Attempted {
         }
     }
 
-    /// The receiver did not take it, or was not reached.
     #[must_use]
     pub fn failed(failure: Failure) -> Self {
         Self {
@@ -58,36 +54,35 @@ impl Attempted {
         }
     }
 
-    /// The receiver has no use for this event.
+    /// The channel does not handle this event.
     #[must_use]
-    pub fn skipped(why: String) -> Self {
+    pub fn skipped(reason: String) -> Self {
         Self {
-            detail: why.clone(),
-            answer: Answer::Skipped(why),
+            detail: reason.clone(),
+            answer: Answer::Skipped(reason),
         }
     }
 
-    /// Nothing was tried, and why.
+    /// The channel is disabled or removed.
     #[must_use]
-    pub fn withheld(why: String) -> Self {
+    pub fn withheld(reason: String) -> Self {
         Self {
-            detail: why.clone(),
-            answer: Answer::Withheld(why),
+            detail: reason.clone(),
+            answer: Answer::Withheld(reason),
         }
     }
 }
 
-/// That one receiver of several did not take a message.
+/// A rejection for one of several recipients.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Refusal {
-    /// Who. Rows are kept apart by this text: one receiver is always written in the same way.
+    /// The recipient. Used as a queue key, so its spelling must be consistent.
     pub receiver: String,
-    /// Why, and whether it may take the message later.
     pub failure: Failure,
 }
 
 impl Refusal {
-    /// Whether this receiver is not to be asked again about the message.
+    /// Whether the rejection is permanent.
     #[must_use]
     pub const fn is_final(&self) -> bool {
         matches!(
@@ -96,71 +91,68 @@ impl Refusal {
         )
     }
 
-    /// One failure of all: it may pass as long as it may for one of them.
+    /// Combines rejections into one failure, of the type that is retried longest.
     pub(super) fn joined(refusals: &[Self]) -> Failure {
-        let patience = |kind: &FailureKind| match kind {
+        let retry_rank = |kind: &FailureKind| match kind {
             FailureKind::Permanent | FailureKind::Gone => 0,
             FailureKind::Doubtful => 1,
             FailureKind::Transient | FailureKind::Rejected => 2,
         };
         let kinds = refusals.iter().map(|refusal| refusal.failure.kind);
-        let kind = kinds.max_by_key(patience);
+        let kind = kinds.max_by_key(retry_rank);
         Failure::new(kind.unwrap_or(FailureKind::Transient), Self::told(refusals))
     }
 
-    /// Who refused and why, in one line: those first that are not asked again.
+    /// A one-line summary of the rejections, permanent ones first.
     #[must_use]
     pub fn told(refusals: &[Self]) -> String {
         let mut sorted: Vec<&Self> = refusals.iter().collect();
         sorted.sort_by_key(|refusal| !refusal.is_final());
         let named = sorted.iter().take(NAMED_MAX);
         let named = named.map(|one| format!("{}: {}", one.receiver, one.failure.text));
-        let mut told: Vec<String> = named.collect();
+        let mut parts: Vec<String> = named.collect();
         if refusals.len() > NAMED_MAX {
-            told.push(format!("and {} more", refusals.len() - NAMED_MAX));
+            parts.push(format!("and {} more", refusals.len() - NAMED_MAX));
         }
-        told.join("; ")
+        parts.join("; ")
     }
 }
 
 /// How an attempt failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Failure {
-    /// Whether a further attempt can help.
     pub kind: FailureKind,
-    /// One line for people; carries no secret.
+    /// One human-readable line, without secrets.
     pub text: String,
-    /// How long the receiver asked to be left alone.
+    /// The pause that the service requested.
     pub retry_after: Option<Duration>,
     /// Whether the service responded with an HTTP 4xx status other than 408 and 425.
     pub is_client_error: bool,
 }
 
-/// Whether a further attempt can help.
+/// Determines how long a failure is retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FailureKind {
-    /// It may pass: not reached, overloaded, being deployed.
+    /// The service is unreachable, overloaded or being deployed.
     Transient,
-    /// The receiver rejects this very message. Receivers have bugs too, which somebody mends: it is
-    /// tried for as long as a transient failure, but the fallback need not wait for that.
+    /// The service rejects this particular notification. That may be a bug that gets fixed, so it
+    /// is retried like a transient failure, but the fallback channel gets a copy immediately.
     Rejected,
-    /// A setting of our own is in the way, such as a wrong password of the relay: tried for some
-    /// minutes, since further attempts could lock an account.
+    /// A configuration error, such as a wrong SMTP password. Retried for only a few minutes,
+    /// because more attempts could lock the account.
     Doubtful,
-    /// No attempt can help: the message cannot be made, or a relay refuses it for good.
+    /// Not retried: the notification cannot be rendered, or the SMTP server rejects it permanently.
     Permanent,
-    /// The receiver wants nothing any more: the channel is switched off.
+    /// The endpoint is permanently gone. Disables the channel.
     Gone,
 }
 
 impl Failure {
-    /// A failure that may pass.
     #[must_use]
     pub fn transient(text: impl Into<String>) -> Self {
         Self::new(FailureKind::Transient, text)
     }
 
-    /// A failure of a kind.
     #[must_use]
     pub fn new(kind: FailureKind, text: impl Into<String>) -> Self {
         Self {
@@ -200,8 +192,8 @@ impl Answer {
         self
     }
 
-    /// What an HTTP status means: only 410 ends the attempts. Redirects are not followed; one may
-    /// be a sign-in page in front of a receiver that is being deployed.
+    /// Classifies an HTTP status. All failures except 410 are retried. Redirects are not followed,
+    /// because one may lead to a sign-in page while the service is being deployed.
     #[must_use]
     pub fn of_status(status: u16, retry_after: Option<Duration>) -> Self {
         let kind = match status {
@@ -226,15 +218,15 @@ impl Answer {
     }
 }
 
-/// How long to wait after the `failed`th failed attempt: anything from [`RETRY_MIN`] up to a
-/// bound that doubles with every failure until [`RETRY_MAX`], picked by `random`, so that many
-/// rows that failed together do not come back together.
+/// The delay after `failed` failed attempts: between [`RETRY_MIN`] and a limit that doubles with
+/// each failure, up to [`RETRY_MAX`]. `random` provides jitter, which spreads out the retries of
+/// simultaneous failures.
 #[must_use]
 pub fn backoff(failed: u32, random: u64) -> Duration {
     let doublings = failed.min(16);
     let bound = RETRY_MIN.saturating_mul(1 << doublings).min(RETRY_MAX);
-    let room = u64::try_from((bound - RETRY_MIN).as_millis()).unwrap_or(u64::MAX);
-    RETRY_MIN + Duration::from_millis(random % (room + 1))
+    let jitter_range = u64::try_from((bound - RETRY_MIN).as_millis()).unwrap_or(u64::MAX);
+    RETRY_MIN + Duration::from_millis(random % (jitter_range + 1))
 }
 
 #[cfg(test)]

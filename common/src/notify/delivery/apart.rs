@@ -1,47 +1,47 @@
-//! Receivers apart: of a channel that has several, one may refuse for a while what others take.
+//! Per-recipient retries, for when only some recipients of a channel accept a notification.
 
 use super::{Delivery, Entry, Recipients, Refusal, RowSubject, Step, backoff, untried};
 use crate::identity::receiver_key;
 use crate::notify::row::Row;
 
 impl Delivery {
-    /// The receivers of a row answered each for itself. Once one of them has the message the row is
-    /// delivered, and those who may take it later get rows of their own; a `channel test` is over.
-    /// Where nobody has it the row goes on, without those who refused it for good.
+    /// Applies per-recipient outcomes. If any recipient accepted, the entry is delivered, and
+    /// temporarily rejected recipients get separate entries, except in a `channel test`. Otherwise
+    /// the entry is retried without the permanently rejected recipients.
     pub(super) fn answered_by_receivers(
         &mut self,
         mut row: Row,
         reached: bool,
-        refusals: Vec<Refusal>,
+        rejections: Vec<Refusal>,
         random: u64,
-        step: &mut Step<'_>,
+        cx: &mut Step<'_>,
     ) {
         if !reached {
-            let refused = refusals.iter().filter(|refusal| refusal.is_final());
-            let refused = refused.map(|refusal| refusal.receiver.clone());
-            row.recipients.without.extend(refused);
-            self.failed(row, Refusal::joined(&refusals), random, step);
+            let rejected = rejections.iter().filter(|rejection| rejection.is_final());
+            let rejected = rejected.map(|rejection| rejection.receiver.clone());
+            row.recipients.without.extend(rejected);
+            self.failed(row, Refusal::joined(&rejections), random, cx);
             return;
         }
         let is_test = matches!(row.subject, RowSubject::Test(_));
-        let later = refusals.into_iter().filter(|refusal| !refusal.is_final());
-        for Refusal { receiver, failure } in later.filter(|_| !is_test) {
+        let retryable = rejections.into_iter().filter(|rejection| !rejection.is_final());
+        for Refusal { receiver, failure } in retryable.filter(|_| !is_test) {
             let apart = Row {
                 attempts: 1,
-                next_at: step.now + backoff(1, random),
-                first_failed_at: Some(step.now),
+                next_at: cx.now + backoff(1, random),
+                first_failed_at: Some(cx.now),
                 last_error: failure.text,
-                ..apart(&row, receiver, step)
+                ..apart(&row, receiver, cx)
             };
-            step.save(apart.clone());
-            self.admit(apart, step);
+            cx.save(apart.clone());
+            self.admit(apart, cx);
         }
-        self.delivered(row, step);
+        self.delivered(row, cx);
     }
 
-    /// Before a row is tried: receivers who still wait for an earlier message of its subject get
-    /// this one behind that, by rows of their own.
-    pub(super) fn split(&mut self, id: u64, step: &mut Step<'_>) {
+    /// Before an attempt, creates separate entries for recipients with an earlier notification of
+    /// the same subject pending, to preserve their order.
+    pub(super) fn split(&mut self, id: u64, cx: &mut Step<'_>) {
         let Some(Entry { row, .. }) = self.entries.get(&id) else {
             return;
         };
@@ -55,24 +55,23 @@ impl Delivery {
             return;
         }
         for receiver in waiting {
-            let apart = apart(&row, receiver.clone(), step);
+            let apart = apart(&row, receiver.clone(), cx);
             row.recipients.without.push(receiver);
-            step.save(apart.clone());
-            self.admit(apart, step);
+            cx.save(apart.clone());
+            self.admit(apart, cx);
         }
         self.update(row.clone());
-        step.save(row);
+        cx.save(row);
     }
 }
 
-/// A row that takes the message to one receiver alone. Its fallback is told nothing: the channel
-/// reaches the others.
-fn apart(row: &Row, receiver: String, step: &mut Step<'_>) -> Row {
+/// Creates an entry for one recipient. It has no fallback, because the channel reaches the others.
+fn apart(row: &Row, receiver: String, cx: &mut Step<'_>) -> Row {
     Row {
         recipients: Recipients {
             only: Some(receiver.clone()),
             without: Vec::new(),
         },
-        ..untried(row, receiver_key(&row.key, &receiver), step)
+        ..untried(row, receiver_key(&row.key, &receiver), cx)
     }
 }

@@ -1,4 +1,4 @@
-//! The fallback's copies: who else hears of what a channel could not deliver.
+//! Copies undeliverable notifications to the fallback channel.
 
 use super::{COPY_AFTER, COPY_MEMORY, Delivery, Entry, Step, untried};
 use crate::id::ChannelId;
@@ -6,9 +6,9 @@ use crate::identity::copy_key;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 
 impl Delivery {
-    /// Gives the row's fallback its copy, and copies of what waits behind it: who is told of a
-    /// beginning is told of the end.
-    pub(super) fn copy(&mut self, id: u64, step: &mut Step<'_>) {
+    /// Copies an entry and all later ones in its line, so that the fallback channel also receives
+    /// the resolution.
+    pub(super) fn copy(&mut self, id: u64, cx: &mut Step<'_>) {
         let Some(entry) = self.entries.get(&id) else {
             return;
         };
@@ -16,11 +16,11 @@ impl Delivery {
         let line = self.queues.line_of(&subject, channel);
         let behind = line.into_iter().skip_while(|other| *other != id);
         for id in behind {
-            self.copy_one(id, step);
+            self.copy_one(id, cx);
         }
     }
 
-    fn copy_one(&mut self, id: u64, step: &mut Step<'_>) {
+    fn copy_one(&mut self, id: u64, cx: &mut Step<'_>) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -30,7 +30,7 @@ impl Delivery {
         };
         row.fell_back = true;
         self.copy_due.remove(&(row.created_at + COPY_AFTER, id));
-        step.save(row.clone());
+        cx.save(row.clone());
         let row = row.clone();
         if self.has_transition(&row.subject, row.seq, to) {
             return;
@@ -38,15 +38,16 @@ impl Delivery {
         let copy = Row {
             channel: to,
             purpose: Purpose::Fallback(row.channel),
-            created_at: step.now,
-            ..untried(&row, copy_key(&row.key, to), step)
+            created_at: cx.now,
+            ..untried(&row, copy_key(&row.key, to), cx)
         };
-        step.save(copy.clone());
-        self.admit(copy, step);
+        cx.save(copy.clone());
+        self.admit(copy, cx);
     }
 
-    /// Whether a channel has, or is about to get, a transition: by a row of its own, or as the
-    /// fallback of another channel that failed too. A later one counts: Down after Up misleads.
+    /// Whether a channel has received or will receive a transition, directly or as another
+    /// channel's fallback. A later transition also counts, because Down after Up would be
+    /// misleading.
     fn has_transition(&self, subject: &RowSubject, seq: u32, channel: ChannelId) -> bool {
         let waiting = self.queues.line_of(subject, channel);
         let mut waiting = waiting.iter().filter_map(|id| self.entries.get(id));
@@ -60,7 +61,8 @@ impl Delivery {
             })
     }
 
-    /// Whether `to` was told of the subject, or is about to be, in place of `channel`.
+    /// Whether `to` has a pending or delivered copy about this subject as the fallback of
+    /// `channel`.
     pub(super) fn knows_by_copy(
         &self,
         subject: &RowSubject,
@@ -77,9 +79,9 @@ impl Delivery {
             || delivered.is_some_and(|rows| rows.iter().any(is_it))
     }
 
-    /// The row got through: its copy is needless, if nobody tried it yet and the fallback knows
-    /// nothing of the subject.
-    pub(super) fn supersede_copy(&mut self, row: &Row, step: &mut Step<'_>) {
+    /// Supersedes the copy of a delivered entry, unless any copy about the subject was already
+    /// attempted.
+    pub(super) fn supersede_copy(&mut self, row: &Row, cx: &mut Step<'_>) {
         let Some(to) = row.fallback.filter(|_| row.fell_back) else {
             return;
         };
@@ -103,7 +105,7 @@ impl Delivery {
             }
         }
         if let Some(id) = untried {
-            self.settle(id, RowState::Superseded(row.key.clone()), step);
+            self.settle(id, RowState::Superseded(row.key.clone()), cx);
         }
     }
 
@@ -112,15 +114,16 @@ impl Delivery {
         rows.or_default().push(row);
     }
 
-    pub(super) fn forget(&mut self, subject: &RowSubject, step: &mut Step<'_>) {
+    pub(super) fn forget(&mut self, subject: &RowSubject, cx: &mut Step<'_>) {
         for row in self.lingering.remove(subject).unwrap_or_default() {
-            step.forget(row);
+            cx.forget(row);
         }
     }
 
-    /// An incident may go on for ever, or its channels want no end of it.
-    pub(super) fn forget_old(&mut self, step: &mut Step<'_>) {
-        let now = step.now;
+    /// Expires retained entries. An incident may stay open forever, or its channels may not
+    /// subscribe to resolutions.
+    pub(super) fn forget_old(&mut self, cx: &mut Step<'_>) {
+        let now = cx.now;
         let old = |row: &Row| row.created_at + COPY_MEMORY <= now;
         let forgotten: Vec<RowSubject> = self
             .lingering
@@ -129,7 +132,7 @@ impl Delivery {
             .map(|(subject, _)| subject.clone())
             .collect();
         for subject in forgotten {
-            self.forget(&subject, step);
+            self.forget(&subject, cx);
         }
     }
 }

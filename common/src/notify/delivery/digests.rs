@@ -1,10 +1,11 @@
-//! Which rows share an attempt in a storm.
+//! Groups outbox entries into digests during an alert storm.
 
 use super::rate_limit::connection_limit;
 use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Throttle, Time, next_at};
 use crate::notify::channel::Channel;
 
-/// Most rows of one digest, since they are settled in one commit. The rest follows at once.
+/// Limits the entries per digest, because they are settled in one commit. The rest follow
+/// immediately.
 pub(super) const DIGEST_MAX: usize = 5_000;
 
 impl Delivery {
@@ -26,7 +27,7 @@ impl Delivery {
         }
     }
 
-    /// Says whether a channel gets digests in a storm. By default it gets every row by itself.
+    /// Enables or disables digests for a channel. They are disabled by default.
     pub fn set_takes_digests(&mut self, channel: ChannelId, takes_digests: bool) {
         if takes_digests {
             self.takes_digests.insert(channel);
@@ -37,7 +38,7 @@ impl Delivery {
         }
     }
 
-    /// When a row is tried at the earliest, with the wait for a digest or the channel's backoff.
+    /// The earliest attempt of an entry, including the wait for a digest and the channel's backoff.
     #[must_use]
     pub fn next_attempt(&self, row: &Row) -> Time {
         let digest = self.queues.next_digest(&Destination::of(row));
@@ -50,46 +51,46 @@ impl Delivery {
         self.takes_digests.contains(&row.channel) && !matches!(row.subject, RowSubject::Test(_))
     }
 
-    /// The rows of the attempt that begins with `first`.
-    pub(super) fn gather(&mut self, first: Row, step: &mut Step<'_>) -> Vec<Row> {
+    /// Collects the entries that share an attempt with `first`.
+    pub(super) fn gather(&mut self, first: Row, cx: &mut Step<'_>) -> Vec<Row> {
         let throttle = self.throttles.get_mut(&first.channel);
-        let is_near_limit = throttle.is_some_and(|it| it.record(step.now));
+        let is_near_limit = throttle.is_some_and(|it| it.record(cx.now));
         if !self.is_paced(&first) {
             return vec![first];
         }
         let to = Destination::of(&first);
         let queue = self.queues.queue(&to);
-        // A digest that failed stays one, however long its backoff is.
+        // A failed digest is retried as a digest, however long its backoff is.
         let is_retry = first.attempts > 0 || queue.failing_since.is_some();
         let has_waited = |next| is_retry || first.next_at <= next;
         let is_storm = queue.pace.next_digest().is_some_and(has_waited);
         let mut rows = vec![first];
-        if !is_storm || self.add_waiting(&mut rows, &to, step) {
+        if !is_storm || self.add_waiting(&mut rows, &to, cx) {
             let pace = &mut self.queues.queue(&to).pace;
-            pace.sent(rows.len(), step.now);
+            pace.sent(rows.len(), cx.now);
             if is_near_limit {
-                pace.slow_down(step.now);
+                pace.slow_down(cx.now);
             }
         }
         rows
     }
 
-    /// Adds whole lines, so that an end does not wait another minute behind its beginning. Returns
-    /// whether all found room: one mail has one list of receivers.
-    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, step: &mut Step<'_>) -> bool {
+    /// Adds entire lines, so that a resolution does not wait another minute behind its opening.
+    /// Returns whether all due entries fit: a digest has a size limit and a single recipient list.
+    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, cx: &mut Step<'_>) -> bool {
         let heads = [rows[0].id].into_iter().chain(self.queues.waiting(to));
         let heads = heads.filter_map(|id| self.entries.get(&id));
         let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.row)).collect();
         let mut is_complete = true;
         for line in lines {
             for id in line {
-                self.split(id, step);
+                self.split(id, cx);
                 let Some(entry) = self.entries.get_mut(&id).filter(|e| !e.in_flight) else {
                     continue;
                 };
                 if rows.len() == DIGEST_MAX || entry.row.recipients != rows[0].recipients {
-                    // One that waits for its own retry must not suspend the pace until then.
-                    is_complete &= entry.row.next_at > step.now;
+                    // An entry that awaits its own retry must not suspend pacing until then.
+                    is_complete &= entry.row.next_at > cx.now;
                     break;
                 }
                 entry.in_flight = true;

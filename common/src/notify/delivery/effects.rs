@@ -1,55 +1,56 @@
-//! What the outbox machine is told, and what it asks for.
+//! The inputs and effects of the outbox state machine.
 
 use super::Answer;
 use crate::id::{ChannelId, IncidentId};
 use crate::notify::row::Row;
 use crate::time::Time;
 
-/// What happened.
+/// An input to the outbox state machine.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// These rows are in the store: new ones, steps as their owners decided, or after a start all.
+    /// Entries that were committed: new ones, deferred ones that their owner evaluated, or all at
+    /// startup.
     Added(Vec<Row>),
     /// An attempt has ended.
     Finished {
-        /// The number of the row.
+        /// The ID of the entry.
         row: u64,
-        /// What it met.
         answer: Answer,
-        /// Any number, for the backoff.
+        /// A random number for backoff jitter.
         random: u64,
     },
-    /// A channel was saved: it may lead elsewhere now, so what waits for it is tried at once.
+    /// A channel was saved. Its destination may have changed, so its entries are retried
+    /// immediately.
     ChannelSaved(ChannelId),
-    /// The wall clock was set forward by so many milliseconds (back, where negative): what waits
-    /// goes with it, so that no step is told early and no row is given up.
+    /// The wall clock jumped by this many milliseconds (negative if backward). All timestamps are
+    /// shifted, so that nothing escalates or expires early.
     ClockSet(i64),
-    /// A silence may have ended early: every held row is evaluated again.
+    /// A silence may have ended early, so all held entries are evaluated again.
     SilenceEnded,
-    /// The held rows of these incidents are evaluated again, because their dependencies have changed.
+    /// The dependencies of these incidents changed, so their held entries are evaluated again.
     HoldsChanged(Vec<IncidentId>),
     /// Time has passed.
     Tick,
 }
 
-/// What must follow, in this order.
+/// The actions that the caller must perform, in field order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Effects {
-    /// Save these in one commit, first of all.
+    /// Must be saved first, in one commit.
     pub changes: Vec<Change>,
-    /// Try these; each answer comes back as [`Input::Finished`].
+    /// Entries to deliver. Report each outcome with [`Input::Finished`].
     pub attempts: Vec<Row>,
-    /// Try each of these as one message; its answer comes back under the number of its first row.
+    /// Groups to deliver as one notification each. Report the outcome under the first entry's ID.
     pub digests: Vec<Vec<Row>>,
-    /// Steps that are due: ask the owners of their incidents. Each stores its answer, and the row as
-    /// it then is comes back as [`Input::Added`].
+    /// Deferred entries that are due. The incident's owner evaluates and stores each one, which
+    /// then returns as [`Input::Added`].
     pub steps: Vec<Row>,
-    /// Tell the fleet. It may hear the same twice, after a start for instance.
+    /// Reports for the fleet owner. They can repeat, for example after a restart.
     pub reports: Vec<Report>,
 }
 
 impl Effects {
-    /// Adds what follows from a later input.
+    /// Appends the effects of a later input.
     pub fn then(&mut self, later: Self) {
         self.changes.extend(later.changes);
         self.attempts.extend(later.attempts);
@@ -62,16 +63,16 @@ impl Effects {
 /// A change to the stored outbox.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
-    /// Keep the row as it is now; it may be settled, and still be needed.
+    /// Saves the entry, which may be settled but still needed.
     Save(Row),
-    /// The row is settled and done with: it leaves the outbox.
+    /// Removes a newly settled entry from the outbox.
     Settle(Row),
-    /// The row, settled and saved earlier, is needed no more: it leaves the outbox.
+    /// Removes an entry that was settled and saved earlier.
     Forget(u64),
 }
 
 impl Change {
-    /// The number of its row.
+    /// The ID of the affected entry.
     #[must_use]
     pub const fn row(&self) -> u64 {
         match self {
@@ -81,28 +82,23 @@ impl Change {
     }
 }
 
-/// What the fleet must know of a channel.
+/// A channel health report for the fleet owner.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Report {
-    /// Its receiver wants nothing any more: switch it off.
+    /// The endpoint is permanently gone, so the channel must be disabled.
     Disable {
-        /// Which channel.
         channel: ChannelId,
-        /// Why.
         reason: String,
     },
-    /// Nothing gets through: a system incident, if there is none yet.
+    /// Deliveries keep failing. Opens a system incident unless one is open.
     Failing {
-        /// Which channel.
         channel: ChannelId,
-        /// Since when.
         since: Time,
-        /// What the last attempt met.
+        /// The error of the last attempt.
         error: String,
     },
-    /// Something got through: the end of that incident, if there is one.
+    /// A delivery succeeded. Resolves the system incident, if any.
     Working {
-        /// Which channel.
         channel: ChannelId,
     },
 }

@@ -1,22 +1,23 @@
-//! How often a channel that people read gets a message.
+//! Paces notifications to channels that people read.
 //!
-//! A burst goes out at once. It begins a storm, in which everything that waits goes out together at
-//! fixed times. The pace is not stored: a restart allows one more burst.
+//! An initial burst is sent immediately and starts a storm, during which pending notifications are
+//! sent as periodic digests. The state is not stored, so a restart allows another burst.
 
 use std::time::Duration;
 
 use crate::time::Time;
 
-/// So many messages within [`SHORT_GAP`] go at once.
+/// The number of notifications within [`SHORT_GAP`] that are sent immediately.
 const BURST: usize = 5;
-/// Between digests in the first [`LONG_GAP`] of a storm.
+/// The digest interval during the first [`LONG_GAP`] of a storm.
 const SHORT_GAP: Duration = Duration::from_secs(10);
-/// Between later digests. Well below [`super::COPY_AFTER`], or waiting would set off the fallback.
+/// The later digest interval. Must be well below [`super::COPY_AFTER`], or waiting would trigger
+/// the fallback.
 pub(super) const LONG_GAP: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(super) enum Pace {
-    /// When the messages of the last [`SHORT_GAP`] left.
+    /// The send times within the last [`SHORT_GAP`].
     Calm(Vec<Time>),
     Storm {
         since: Time,
@@ -31,7 +32,7 @@ impl Default for Pace {
 }
 
 impl Pace {
-    /// When the next digest may leave, in a storm.
+    /// The earliest time of the next digest, during a storm.
     pub(super) const fn next_digest(&self) -> Option<Time> {
         match self {
             Self::Calm(_) => None,
@@ -39,7 +40,7 @@ impl Pace {
         }
     }
 
-    /// A message with so many rows leaves. One that had nothing to take along ends a storm.
+    /// Records a notification with `rows` entries. A single-entry notification ends a storm.
     pub(super) fn sent(&mut self, rows: usize, now: Time) {
         match self {
             Self::Storm { since, next } if rows > 1 => {

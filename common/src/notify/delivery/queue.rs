@@ -1,4 +1,7 @@
-//! Who is next: rows in line, one line per subject and destination, one queue per destination.
+//! Selects the next outbox entry to deliver, within the concurrency limits.
+//!
+//! Each subject and destination has an ordered *line* of entries. Only the head of a line is in the
+//! destination's queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,12 +12,12 @@ use crate::id::{ChannelId, ProjectId};
 use crate::notify::row::{Row, RowSubject};
 use crate::time::Time;
 
-/// How many attempts may run at once.
+/// Limits on concurrent delivery attempts.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// To one channel while it takes what it is sent; one that fails gets one at a time.
+    /// For a healthy channel. A failing channel is limited to one attempt.
     pub per_channel: usize,
-    /// To all channels of `default` together. Other projects have separate limits.
+    /// For all channels of `default` together. Other projects have separate limits.
     pub in_all: usize,
 }
 
@@ -42,7 +45,7 @@ struct Slots {
 }
 
 impl Slots {
-    /// `None` stands for `default`.
+    /// `None` means the `default` project.
     fn has_room(&self, project: Option<&ProjectId>, limits: Limits) -> bool {
         let Some(project) = project else {
             return self.default < limits.in_all;
@@ -52,7 +55,7 @@ impl Slots {
     }
 }
 
-/// Where rows go: to a channel, or to one of its receivers apart from the others.
+/// A channel, or a single recipient of a channel.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Destination {
     pub(super) channel: ChannelId,
@@ -75,34 +78,34 @@ impl Destination {
     }
 }
 
-/// A line: one subject's messages to one destination, which must arrive in order.
+/// Identifies a line: the notifications about one subject to one destination, which must arrive in
+/// order.
 type LineKey = (RowSubject, Destination);
 
-/// Where a row stands in its line: by transition, then by age.
+/// The sort key within a line: transition number, then entry ID.
 type Place = (u32, u64);
 
 #[derive(Debug, Default)]
 struct Line {
     rows: BTreeSet<Place>,
     in_flight: bool,
-    /// How the head stands in its queue.
+    /// The due time and ID under which the head is queued.
     armed: Option<(Time, u64)>,
 }
 
-/// What is known of a destination.
+/// The delivery state of a destination.
 #[derive(Debug, Default)]
 pub(super) struct ChannelQueue {
-    /// Since when nothing got through.
+    /// The start of the current streak of failures.
     pub(super) failing_since: Option<Time>,
-    /// What the last failure was.
     pub(super) last_error: String,
-    /// What was last reported: failing or working; nothing yet after a start.
+    /// The last reported health. `None` after startup.
     pub(super) reported_failing: Option<bool>,
     /// The end of a pause that the service requested, or of `min_interval`.
     pub(super) held_until: Option<Time>,
     /// Heads of lines by the time at which they are due.
     due: BTreeSet<(Time, u64)>,
-    /// The same of tests, which wait for no digest.
+    /// Like `due`, for test notifications, which do not wait for digests.
     tests: BTreeSet<(Time, u64)>,
     pub(super) pace: Pace,
     pub(super) rejections: Rejections,
@@ -123,7 +126,7 @@ impl ChannelQueue {
         self.in_flight < room.min(self.connection_limit.unwrap_or(room))
     }
 
-    /// When it wants to start its next attempt, slots permitting.
+    /// The earliest start of the next attempt, ignoring concurrency limits.
     fn next_start(&self) -> Option<Time> {
         let due = match self.tests.first() {
             Some((due, _)) => Some(*due),
@@ -166,20 +169,20 @@ impl Queues {
         self.queues.entry(to.clone()).or_default()
     }
 
-    /// The queues of channels, without those of single receivers.
+    /// The queues of whole channels, excluding per-recipient queues.
     pub(super) fn channels(&self) -> impl Iterator<Item = (ChannelId, &ChannelQueue)> {
         let whole = self.queues.iter().filter(|(to, _)| to.receiver.is_none());
         whole.map(|(to, queue)| (to.channel, queue))
     }
 
-    /// Where rows of a channel go: to the channel, and to some of its receivers.
+    /// The destinations of a channel, including its individual recipients.
     pub(super) fn destinations(&self, channel: ChannelId) -> Vec<Destination> {
         let from = self.queues.range(Destination::whole(channel)..);
         let of_channel = from.take_while(|(to, _)| to.channel == channel);
         of_channel.map(|(to, _)| to.clone()).collect()
     }
 
-    /// Which receivers of a channel get this subject's messages apart from the others.
+    /// The recipients of a channel that have separate entries about this subject.
     pub(super) fn apart(&self, subject: &RowSubject, channel: ChannelId) -> Vec<String> {
         let from = (subject.clone(), Destination::whole(channel));
         let lines = self.lines.range(from..);
@@ -190,14 +193,14 @@ impl Queues {
             .collect()
     }
 
-    /// Forgets receivers that nothing waits for.
+    /// Removes empty per-recipient queues.
     pub(super) fn forget_idle_receivers(&mut self) {
         let idle = |queue: &ChannelQueue| queue.pending == 0 && queue.in_flight == 0;
         self.queues
             .retain(|to, queue| to.receiver.is_none() || !idle(queue));
     }
 
-    /// The wall clock was set forward by so much: what is held goes with it.
+    /// Shifts all timestamps after a wall clock jump.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         for queue in self.queues.values_mut() {
             queue.failing_since = queue.failing_since.map(|at| at.moved(by_millis));
@@ -216,7 +219,7 @@ impl Queues {
         }
     }
 
-    /// How many rows wait for each channel that has any.
+    /// The number of pending entries for each known channel.
     pub(super) fn pending(&self) -> impl Iterator<Item = (ChannelId, usize)> {
         let mut pending = BTreeMap::new();
         for (to, queue) in &self.queues {
@@ -225,10 +228,10 @@ impl Queues {
         pending.into_iter()
     }
 
-    /// Puts a row in line.
+    /// Adds an entry to its line.
     pub(super) fn join(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
         let key = key(row);
-        // A channel is known as long as it is, so that its number of pending rows becomes zero.
+        // The channel's own queue is never removed, so its pending count is still reported at zero.
         self.queue(&Destination::whole(row.channel));
         self.queue(&key.1).pending += 1;
         let line = self.lines.entry(key.clone()).or_default();
@@ -236,7 +239,7 @@ impl Queues {
         self.arm(&key, next_at);
     }
 
-    /// Takes a settled row out of line; the one behind it is next.
+    /// Removes a settled entry from its line and queues the next one.
     pub(super) fn leave(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
         let key = key(row);
         let queue = self.queue(&key.1);
@@ -248,20 +251,20 @@ impl Queues {
         self.arm(&key, next_at);
     }
 
-    /// An attempt of the row has ended.
+    /// Releases the concurrency slot of a finished attempt.
     pub(super) fn landed(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
         let key = key(row);
         let queue = self.queue(&key.1);
         queue.in_flight = queue.in_flight.saturating_sub(1);
         if key.1.receiver.is_some()
-            && let Some(under_way) = self.to_receivers.get_mut(&row.channel)
+            && let Some(in_flight) = self.to_receivers.get_mut(&row.channel)
         {
-            *under_way = under_way.saturating_sub(1);
+            *in_flight = in_flight.saturating_sub(1);
         }
         self.set_in_flight(row, false, next_at);
     }
 
-    /// Marks the line of a row. By itself this takes no slot: the rows of a digest share one.
+    /// Marks an entry's line without occupying a slot, because the entries of a digest share one.
     pub(super) fn set_in_flight(
         &mut self,
         row: &Row,
@@ -275,12 +278,12 @@ impl Queues {
         self.arm(&key, next_at);
     }
 
-    /// The time at which a row is due has changed.
+    /// Requeues an entry after its due time has changed.
     pub(super) fn rearm(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
         self.arm(&key(row), next_at);
     }
 
-    /// The numbers of a subject's rows to a channel as a whole, in order.
+    /// The IDs of a subject's entries for a whole channel, in order.
     pub(super) fn line_of(&self, subject: &RowSubject, channel: ChannelId) -> Vec<u64> {
         let line = self
             .lines
@@ -288,7 +291,7 @@ impl Queues {
         line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
     }
 
-    /// The numbers of the rows in this row's line, in order.
+    /// The IDs in this entry's line, in order.
     pub(super) fn line(&self, row: &Row) -> Vec<u64> {
         let line = self.lines.get(&key(row));
         line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
@@ -298,7 +301,7 @@ impl Queues {
         self.queues.get(to)?.pace.next_digest()
     }
 
-    /// The earliest attempt of a row while its channel is backed off.
+    /// The earliest attempt of an entry while its channel is backed off.
     pub(super) fn backed_off_until(&self, row: &Row) -> Option<Time> {
         let queue = self.queues.get(&Destination::of(row))?;
         let is_test = matches!(row.subject, RowSubject::Test(_));
@@ -328,7 +331,7 @@ impl Queues {
         }
     }
 
-    /// Whether any row about this is in line.
+    /// Whether any entry about this subject is queued.
     pub(super) fn any_of(&self, subject: &RowSubject) -> bool {
         let lowest = Destination::whole(ChannelId::from_bytes([0; 16]));
         let first = (subject.clone(), lowest);
@@ -336,13 +339,13 @@ impl Queues {
         from.next().is_some_and(|((found, _), _)| found == subject)
     }
 
-    /// The heads of a destination's lines that wait, soonest first.
+    /// The queued line heads of a destination, earliest first.
     pub(super) fn waiting(&self, to: &Destination) -> Vec<u64> {
         let queue = self.queues.get(to);
         queue.map_or_else(Vec::new, |l| l.due.iter().map(|(_, id)| *id).collect())
     }
 
-    /// Takes the next row whose attempt may start now. `subject_of` tells its subject.
+    /// Dequeues the next entry that may start now. `subject_of` looks up an entry's subject.
     pub(super) fn start_next(
         &mut self,
         now: Time,
@@ -372,13 +375,13 @@ impl Queues {
         Some(id)
     }
 
-    /// When the next attempt may start, if no other ends before.
+    /// When the next attempt may start, unless another finishes first.
     pub(super) fn next_start(&self) -> Option<Time> {
         let starts = self.with_room().filter_map(|(_, queue)| queue.next_start());
         starts.min()
     }
 
-    /// The queues that may have one more attempt under way.
+    /// The non-empty queues that are below all concurrency limits.
     fn with_room(&self) -> impl Iterator<Item = (&Destination, &ChannelQueue)> {
         let slots = self.slots();
         self.queues.iter().filter(move |(to, queue)| {
@@ -386,8 +389,8 @@ impl Queues {
                 return false;
             }
             let to_receivers = self.to_receivers.get(&to.channel).copied();
-            let crowded = to_receivers.unwrap_or(0) >= self.limits.per_channel;
-            queue.has_room(self.limits) && !(crowded && to.receiver.is_some())
+            let is_at_limit = to_receivers.unwrap_or(0) >= self.limits.per_channel;
+            queue.has_room(self.limits) && !(is_at_limit && to.receiver.is_some())
         })
     }
 
@@ -405,7 +408,7 @@ impl Queues {
         slots
     }
 
-    /// Puts the head of a line, unless one of it is in flight, into its queue.
+    /// Queues the head of a line, unless the line has an attempt in flight.
     fn arm(&mut self, key: &LineKey, next_at: impl Fn(u64) -> Time) {
         let Some(line) = self.lines.get_mut(key) else {
             return;
@@ -437,5 +440,5 @@ fn key(row: &Row) -> LineKey {
     (row.subject.clone(), Destination::of(row))
 }
 
-/// How long nothing may get through before a channel counts as failing.
+/// How long deliveries must fail before the channel is reported as failing.
 pub const FAILING_AFTER: Duration = Duration::from_secs(300);

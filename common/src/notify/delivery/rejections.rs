@@ -25,14 +25,14 @@ const DELAY_MAX: Duration = Duration::from_secs(300);
 /// The longest delay between notifications that were never rejected.
 const FRESH_DELAY_MAX: Duration = Duration::from_secs(30);
 
-/// The due time and ID of a row.
+/// The due time and ID of an outbox entry.
 type Due = (Time, u64);
 
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
-    /// Pending rows that were rejected at least once.
+    /// Pending entries that were rejected at least once.
     rows: BTreeSet<u64>,
-    /// Up to [`THRESHOLD`] rows that were rejected since the last delivery.
+    /// Up to [`THRESHOLD`] entries that were rejected since the last delivery.
     streak: BTreeSet<u64>,
     backoff: Option<Backoff>,
 }
@@ -40,11 +40,11 @@ pub(super) struct Rejections {
 #[derive(Debug)]
 struct Backoff {
     delay: Duration,
-    /// Earliest attempt of a row that was rejected before.
+    /// Earliest attempt of an entry that was rejected before.
     retry_at: Time,
-    /// Earliest attempt of any other row.
+    /// Earliest attempt of any other entry.
     fresh_at: Time,
-    /// Whether the oldest of those other rows goes next, instead of the newest.
+    /// Whether the oldest of those other entries goes next, instead of the newest.
     oldest_next: bool,
 }
 
@@ -84,7 +84,7 @@ impl Rejections {
         self.rows.remove(&row);
     }
 
-    /// The earliest attempt of a row that the backoff allows, if there is one.
+    /// The earliest attempt of an entry during a backoff.
     pub(super) fn not_before(&self, row: u64) -> Option<Time> {
         let backoff = self.backoff.as_ref()?;
         Some(if self.rows.contains(&row) {
@@ -94,7 +94,7 @@ impl Rejections {
         })
     }
 
-    /// When the first of the waiting rows can start.
+    /// When the first waiting entry can start.
     pub(super) fn next_start(&self, due: &BTreeSet<Due>) -> Option<Time> {
         let Some(backoff) = &self.backoff else {
             return due.first().map(|(at, _)| *at);
@@ -102,7 +102,7 @@ impl Rejections {
         let floor = backoff.fresh_at.min(backoff.retry_at);
         let mut earliest = self.start(*due.first()?);
         for row in due {
-            // Rows are sorted by due time, so none of the rest can start earlier.
+            // Entries are sorted by due time, so none of the rest can start earlier.
             if row.0.max(floor) >= earliest {
                 break;
             }
@@ -111,7 +111,7 @@ impl Rejections {
         Some(earliest)
     }
 
-    /// Chooses the waiting row to start now.
+    /// Chooses the waiting entry to start now.
     pub(super) fn pick(&mut self, due: &BTreeSet<Due>, now: Time) -> Option<Due> {
         let Some(backoff) = &self.backoff else {
             return due.first().copied();
@@ -145,16 +145,16 @@ impl Rejections {
 }
 
 impl Delivery {
-    /// Updates the backoff of a row's channel with the outcome of one request.
+    /// Updates the channel's backoff with the outcome of one request.
     pub(super) fn count_rejection(
         &mut self,
         first: &Row,
         others: &[u64],
-        answer: &Answer,
+        outcome: &Answer,
         now: Time,
     ) {
         let rejections = &mut self.queues.queue(&Destination::of(first)).rejections;
-        match answer {
+        match outcome {
             Answer::Failed(failure) => {
                 // A service that specifies a pause gets exactly that pause.
                 let counts = failure.is_client_error
@@ -164,7 +164,7 @@ impl Delivery {
                     rejections.record(first.id, others, now);
                 }
             }
-            // A withheld row means that the channel is disabled or removed: no requests follow.
+            // `Withheld` means that the channel is disabled or removed, so no requests follow.
             Answer::Delivered | Answer::ByReceiver { .. } | Answer::Withheld(_) => {
                 rejections.end_backoff()
             }
@@ -172,8 +172,8 @@ impl Delivery {
         }
     }
 
-    /// Gives up on expired rows during a backoff, where their last attempt could be days away.
-    pub(super) fn expire_backed_off(&mut self, to: &Destination, step: &mut Step<'_>) {
+    /// Gives up on expired entries during a backoff, where their last attempt could be days away.
+    pub(super) fn expire_backed_off(&mut self, to: &Destination, cx: &mut Step<'_>) {
         let queue = self.queues.queue(to);
         if queue.rejections.backoff.is_none() {
             return;
@@ -182,13 +182,13 @@ impl Delivery {
         let mut heads = self.queues.waiting(to);
         while let Some(id) = heads.pop() {
             let entry = self.entries.get(&id).filter(|entry| !entry.in_flight);
-            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= step.now)
+            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= cx.now)
             else {
                 continue;
             };
             let row = entry.row.clone();
             heads.extend(self.queues.line(&row).get(1));
-            self.give_up(row, failure.clone(), step);
+            self.give_up(row, failure.clone(), cx);
         }
     }
 }

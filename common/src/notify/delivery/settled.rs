@@ -1,11 +1,11 @@
-//! Which rows were settled lately: one that is brought twice is sent once.
+//! Tracks recently settled outbox entries, so that an entry that is added twice is sent only once.
 
 use std::collections::{BTreeSet, VecDeque};
 
-/// How many settled rows are remembered; far more than can be under way between engine and outbox.
+/// Far more entries than can be in transit between the engine and the outbox.
 const SETTLED_MEMORY: usize = 10_000;
 
-/// The numbers of the rows settled last.
+/// The IDs of the most recently settled entries.
 #[derive(Debug, Default)]
 pub(super) struct Settled {
     known: BTreeSet<u64>,

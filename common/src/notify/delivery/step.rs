@@ -1,4 +1,4 @@
-//! What one step of the machine collects.
+//! Collects changes and reports while the outbox state machine processes one input.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::{Change, Report};
 use crate::notify::row::Row;
 use crate::time::Time;
 
-/// What one call of [`super::Delivery::on`] brings about.
+/// The context of one call to [`super::Delivery::on`].
 pub(super) struct Step<'a> {
     pub(super) now: Time,
     pub(super) ids: &'a mut dyn FnMut() -> u64,
@@ -23,7 +23,7 @@ impl Step<'_> {
         self.changes.insert(row.id, Change::Settle(row));
     }
 
-    /// The settled row is needed no more.
+    /// Removes a retained entry that is no longer needed.
     pub(super) fn forget(&mut self, row: Row) {
         let saved_now = self.changes.contains_key(&row.id);
         let change = if saved_now {

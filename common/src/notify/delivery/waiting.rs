@@ -1,8 +1,8 @@
-//! Steps, reminders and silenced messages that wait: held apart
-//! from the lines until the owner of their incident has decided.
+//! Keeps deferred entries (escalation steps, reminders and held notifications) out of the delivery
+//! queues until the incident's owner has evaluated them.
 //!
-//! When one is due its owner is asked, once. From then until the answer comes, as the row that the
-//! owner has stored, the row is the owner's: it is neither changed nor settled here.
+//! A due entry is dispatched to the owner once. Until the owner stores and returns it, it must not
+//! be changed or settled here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,21 +14,21 @@ use crate::time::Time;
 #[derive(Debug)]
 struct Held {
     row: Row,
-    /// When its owner is to be asked.
+    /// When to dispatch the entry to its owner.
     due: Time,
     asked: bool,
 }
 
-/// The steps that wait.
+/// The deferred entries.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     rows: BTreeMap<u64, Held>,
     due: BTreeSet<(Time, u64)>,
-    /// The newest of each subject to each channel.
+    /// The newest entry for each subject and channel.
     newest: BTreeMap<Line, u64>,
 }
 
-/// Subject, channel, and whether it is a reminder: that takes the place of no other message.
+/// Subject, channel, and whether the entry is a reminder. Reminders supersede only other reminders.
 type Line = (RowSubject, ChannelId, bool);
 
 fn line_of(row: &Row) -> Line {
@@ -44,8 +44,8 @@ impl Waiting {
         self.rows.contains_key(&id)
     }
 
-    /// Takes a step in. Of two that wait for the same, the newer stays and the other comes back,
-    /// with the key of the one that stays; but not one that an owner has.
+    /// Adds an entry. If its line already has one, keeps the newer and returns the older with the
+    /// newer one's key. A dispatched entry is never superseded.
     fn put(&mut self, row: Row) -> Option<(Row, String)> {
         let line = line_of(&row);
         let before = self.newest.get(&line).and_then(|id| self.rows.get(id));
@@ -79,7 +79,7 @@ impl Waiting {
         Some(row)
     }
 
-    /// The wall clock was set forward by so much. What an owner was asked about is its own.
+    /// Shifts due times after a wall clock jump, except for dispatched entries.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         self.due.clear();
         for (&id, held) in self.rows.iter_mut().filter(|(_, held)| !held.asked) {
@@ -89,7 +89,7 @@ impl Waiting {
         }
     }
 
-    /// Makes the selected rows due, if a silence or a dependency holds them.
+    /// Makes the selected entries due, if a silence or a dependency holds them.
     pub(super) fn hurry_held(&mut self, now: Time, is_selected: impl Fn(&Row) -> bool) {
         for (&id, held) in &mut self.rows {
             if held.row.is_held() && is_selected(&held.row) && self.due.remove(&(held.due, id)) {
@@ -99,7 +99,7 @@ impl Waiting {
         }
     }
 
-    /// The steps whose owners have not been asked.
+    /// The entries that have not been dispatched to their owner.
     pub(super) fn unasked(&self) -> impl Iterator<Item = &Row> {
         let held = self.rows.values().filter(|held| !held.asked);
         held.map(|held| &held.row)
@@ -109,12 +109,12 @@ impl Waiting {
         self.rows.values().map(|held| &held.row)
     }
 
-    /// When the next step is due.
+    /// When the next entry is due.
     pub(super) fn next(&self) -> Option<Time> {
         self.due.first().map(|(at, _)| *at)
     }
 
-    /// The steps that are due: their owners are to be asked.
+    /// Marks the due entries as dispatched and returns them.
     pub(super) fn take_due(&mut self, now: Time) -> Vec<Row> {
         let mut due = Vec::new();
         while let Some((at, id)) = self.due.first().copied()
@@ -131,37 +131,37 @@ impl Waiting {
 }
 
 impl Delivery {
-    /// Takes a new step in. One that the same channel waited for before, of the same incident, is
-    /// said by this one.
-    pub(super) fn wait_for_step(&mut self, row: Row, step: &mut Step<'_>) {
+    /// Adds a deferred entry, which supersedes an older one for the same incident and channel.
+    pub(super) fn wait_for_step(&mut self, row: Row, cx: &mut Step<'_>) {
         if let Some((mut row, by)) = self.waiting.put(row) {
             self.settled.insert(row.id);
             row.state = RowState::Superseded(by);
-            step.settle(row);
+            cx.settle(row);
         }
     }
 
-    /// The row as its owner left it, or as it was read from the store in between.
-    pub(super) fn step_answered(&mut self, row: Row, step: &mut Step<'_>) {
+    /// Applies the owner's decision. The entry may also be unchanged, if it was reloaded from the
+    /// store in the meantime.
+    pub(super) fn step_answered(&mut self, row: Row, cx: &mut Step<'_>) {
         if row.is_waiting() {
             let known = self.waiting.rows.get(&row.id);
             if known.is_some_and(|held| held.row.next_at != row.next_at) {
                 self.waiting.remove(row.id);
-                self.wait_for_step(row, step);
+                self.wait_for_step(row, cx);
             }
             return;
         }
         self.waiting.remove(row.id);
         if row.state == RowState::Pending {
-            self.admit(row, step);
+            self.admit(row, cx);
         } else {
-            self.withdrawn(row, step);
+            self.withdrawn(row, cx);
         }
     }
 
-    /// A step that its owner decided not to send.
-    pub(super) fn withdrawn(&mut self, row: Row, step: &mut Step<'_>) {
+    /// Settles an entry that its owner decided not to send.
+    pub(super) fn withdrawn(&mut self, row: Row, cx: &mut Step<'_>) {
         self.settled.insert(row.id);
-        step.settle(row);
+        cx.settle(row);
     }
 }

@@ -43,8 +43,8 @@ impl Outage {
                 | Resolution::Reassigned,
             ) => return None,
         };
-        let notified = incident.told.iter().filter(|told| told.opened);
-        let mut channels: BTreeSet<_> = notified.map(|told| told.channel).collect();
+        let notified = incident.told.iter().filter(|it| it.opened);
+        let mut channels: BTreeSet<_> = notified.map(|it| it.channel).collect();
         if recovered_at.is_none() {
             channels.extend(upcoming(incident, routing));
         }
@@ -81,7 +81,7 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
         .filter(|(_, by)| matches!(by, Picker::Route(_)) && asks_for(by.events(), event::OPENED));
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
     for row in held {
-        // An entry without a number has no row.
+        // ID 0 means that there is no outbox entry.
         if row.id != 0 {
             channels.insert(row.channel);
         } else {

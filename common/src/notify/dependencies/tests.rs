@@ -1,4 +1,4 @@
-//! A dependent's incident and its rows, while the state of one ancestor changes.
+//! Tests a dependent's incident and notifications while the state of one ancestor changes.
 
 use std::collections::BTreeMap;
 

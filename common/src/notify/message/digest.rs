@@ -1,4 +1,4 @@
-//! One message for many events. Each incident and each warning is counted exactly once.
+//! Renders many events as one digest. Each incident and warning is counted exactly once.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,12 +7,13 @@ use super::{Body, Marker, Message, Zone, dependents, with_local_texts};
 use crate::notify::reminders;
 use crate::plural::counted;
 
-/// Room for one list of names. Services cut a fact at about 1000, and names would vanish uncounted.
+/// The size limit of one list. Services truncate a fact at about 1000, which would drop names
+/// without counting them.
 const LIST_MAX: usize = 900;
-/// Room for all lists: Slack's text ends at 3000.
+/// The size limit of all lists together. Slack's limit is 3000.
 const LISTS_MAX: usize = 2_200;
 
-/// What became of a subject, the most urgent first.
+/// The sections of a digest, most urgent first.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Group {
     Down,
@@ -47,7 +48,8 @@ impl Group {
         }
     }
 
-    /// With a later event of the same subject: a comment or a recovery hides no outage.
+    /// Merges a later event of the same subject, so that a comment or a recovery does not hide an
+    /// outage.
     fn then(self, later: Self) -> Self {
         match (self, later) {
             (Self::Down, Self::Recovered) => Self::DownAndUp,
@@ -72,8 +74,9 @@ impl Group {
 }
 
 impl Message {
-    /// Sums up events; those of one subject come in their order. `down_now` counts all that is down,
-    /// `copies_of` names the channels that could not deliver some of these.
+    /// Summarizes events, which must be in order for each subject. `down_now` is the total number
+    /// of current outages. `copies_of` lists the failed channels whose fallback copies are
+    /// included.
     #[must_use]
     pub fn digest(bodies: &[Body], down_now: Option<usize>, copies_of: Option<&str>) -> Self {
         Self::digest_in(&Zone::default(), bodies, down_now, copies_of)
@@ -178,7 +181,7 @@ fn list(bodies: &[&Body], room: usize) -> String {
     }
 }
 
-/// The most bytes that any service's escapes make of a text.
+/// An upper bound for the size of a text after any service's escaping, in bytes.
 fn escaped_size(text: &str) -> usize {
     let size = |c: char| match c {
         '-' | '.' => 1,

@@ -1,4 +1,4 @@
-//! What people are told of a heartbeat: what was expected, and what came last.
+//! Renders heartbeat notifications, which show the schedule and the last ping.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::notify::body::{Data, HeartbeatPart, IncidentPart, TransitionPart};
 use crate::outcome::ReasonCode;
 use crate::time::Time;
 
-/// The message of a heartbeat's transition, decided at `at`.
+/// Renders a heartbeat transition that was decided at `at`.
 pub(super) fn of_heartbeat(
     data: &Data,
     heartbeat: &HeartbeatPart,

@@ -1,4 +1,4 @@
-//! What people are told before there is an outage.
+//! Renders warnings about slow responses and expiring certificates or domains.
 
 use super::{Marker, Message, Zone, shown_target, span};
 use crate::certificate;

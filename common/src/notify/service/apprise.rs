@@ -10,7 +10,6 @@ use crate::notify::chat;
 use crate::notify::delivery::Failure;
 use crate::notify::marker::Marker;
 
-/// Apprise API.
 pub static APPRISE: Service = Service {
     name: "apprise",
     title: "Apprise",

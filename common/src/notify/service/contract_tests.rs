@@ -1,4 +1,4 @@
-//! The services against what their makers document: limits, and what answers mean.
+//! Tests every service against its vendor's documented limits and responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -295,13 +295,13 @@ fn a_rate_limit_pauses_the_channel_as_each_service_means_it() {
 fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
     let quoting = r#"{"message":"bad hunter2","description":"bad hunter2"}"#;
     for service in SERVICES {
-        let refused = failure(service, 400, quoting);
+        let rejected = failure(service, 400, quoting);
         let expected = match service.name {
             "signal" => FailureKind::Transient,
             _ => FailureKind::Rejected,
         };
-        assert_eq!(refused.kind, expected);
-        assert!(refused.text.contains("bad …") && !refused.text.contains("hunter2"));
+        assert_eq!(rejected.kind, expected);
+        assert!(rejected.text.contains("bad …") && !rejected.text.contains("hunter2"));
         assert_eq!(
             failure(service, 404, &quoting[..9]).kind,
             FailureKind::Transient
@@ -311,7 +311,7 @@ fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
 
 #[test]
 fn settings_that_cannot_work_are_refused() {
-    for (service, name, value, said) in [
+    for (service, name, value, expected) in [
         ("teams", URL, "https://acme.webhook.office.com/x", "retired"),
         (
             "pagerduty",
@@ -330,14 +330,14 @@ fn settings_that_cannot_work_are_refused() {
     ] {
         let mut settings = Settings::default();
         settings.set(name, value);
-        let refused = Service::named(service)
+        let rejected = Service::named(service)
             .unwrap()
             .checked(settings)
             .err()
             .unwrap();
-        let first = &refused.as_slice()[0];
+        let first = &rejected.as_slice()[0];
         assert_eq!(first.field, format!("{service}.{name}"));
-        assert!(first.message.contains(said), "{first:?}");
+        assert!(first.message.contains(expected), "{first:?}");
     }
 }
 

@@ -1,10 +1,8 @@
-//! Messages as Discord's webhooks take them: one embed with a colour, a field for each fact.
+//! Discord webhooks: one colored embed with a field for each fact.
 //!
-//! Within Discord's documented limits whatever a message holds, since Discord takes a payload that
-//! is beyond one of them not at all. Markdown is escaped, plain addresses included, of which Discord
-//! makes links; and `allowed_mentions` allows none, so that nothing in a message calls anybody. The
-//! link is a field and not the title's, because Discord refuses an embed whose link it cannot make
-//! sense of, such as one to `localhost`.
+//! Payloads always stay within the documented limits, because Discord rejects larger ones. Markdown
+//! and bare URLs are escaped, and `allowed_mentions` disables all mentions. The link is a field
+//! instead of the title's URL, because Discord rejects an embed with a URL such as `localhost`.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -20,7 +18,6 @@ mod endpoint;
 pub(super) use endpoint::Endpoint;
 use endpoint::{HOSTS, is_discord, is_gone};
 
-/// Discord.
 pub static DISCORD: Service = Service {
     name: "discord",
     title: "Discord",
@@ -45,25 +42,23 @@ pub static DISCORD: Service = Service {
     ..Service::DEFAULT
 };
 
-/// Host of invitations.
+/// The host of invite links.
 const INVITES: &str = "discord.gg";
 
-/// Longest title.
 const TITLE_MAX: usize = 256;
-/// Most fields.
 const FIELDS_MAX: usize = 25;
-/// Longest title, names and values together.
+/// The limit for the title, field names and values together.
 const TOTAL_MAX: usize = 6000;
 /// The name of the last field.
 const LINK: &str = "Link";
 
-/// What Discord says of a refusal.
+/// Discord's error response.
 #[derive(Default, Deserialize)]
 struct Refusal {
     #[serde(default)]
     message: String,
     code: Option<i64>,
-    /// More exact than the header; the endpoint knows the unit.
+    /// More precise than the header. The unit depends on the API version.
     retry_after: Option<f64>,
 }
 
@@ -78,13 +73,13 @@ pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
     if let Some(failure) = reply.false_success(url) {
         return failure;
     }
-    let refusal: Refusal = serde_json::from_slice(&reply.body).unwrap_or_default();
-    let code = refusal.code.filter(|code| *code != 0);
+    let error: Refusal = serde_json::from_slice(&reply.body).unwrap_or_default();
+    let code = error.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));
-    let text = format!("{}{}", refusal.message, shown.unwrap_or_default());
+    let text = format!("{}{}", error.message, shown.unwrap_or_default());
     let mut answer = reply.answer(&said(&text, url));
     if let Answer::Failed(failure) = &mut answer {
-        let wait = refusal.retry_after;
+        let wait = error.retry_after;
         let wait = wait.and_then(|value| Endpoint::of(url).retry_after(value));
         failure.retry_after = wait.or(failure.retry_after);
         if code.is_some_and(is_gone) {

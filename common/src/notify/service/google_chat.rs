@@ -11,7 +11,6 @@ use super::{
 };
 use crate::notify::chat::{self, BREAK};
 
-/// Google Chat.
 pub static GOOGLE_CHAT: Service = Service {
     name: "google_chat",
     title: "Google Chat",

@@ -8,7 +8,6 @@ use super::{
 };
 use crate::notify::chat;
 
-/// Gotify.
 pub static GOTIFY: Service = Service {
     name: "gotify",
     title: "Gotify",

@@ -8,7 +8,6 @@ use super::{
 };
 use crate::notify::chat::{self, BREAK};
 
-/// Home Assistant.
 pub static HOME_ASSISTANT: Service = Service {
     name: "home_assistant",
     title: "Home Assistant",

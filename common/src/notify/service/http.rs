@@ -18,9 +18,7 @@ pub type Header = (&'static str, String);
 /// The HTTP method of a service's requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Method {
-    /// `POST`.
     Post,
-    /// `PUT`.
     Put,
 }
 

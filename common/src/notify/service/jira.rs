@@ -10,7 +10,6 @@ use super::{
 use crate::monitor::Severity;
 use crate::notify::chat;
 
-/// Jira Service Management.
 pub static JIRA: Service = Service {
     name: "jira",
     title: "Jira Service Management",

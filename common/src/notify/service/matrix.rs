@@ -12,7 +12,6 @@ use super::{
 };
 use crate::notify::chat;
 
-/// Matrix.
 pub static MATRIX: Service = Service {
     name: "matrix",
     title: "Matrix",

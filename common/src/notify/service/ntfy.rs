@@ -1,5 +1,5 @@
-//! ntfy: a push notification with a button that acknowledges. Users give the topic's URL; ntfy takes
-//! JSON only at the root above it.
+//! ntfy: a push notification with an Acknowledge button. Users configure the topic URL, but ntfy
+//! accepts JSON only at the server root.
 
 use serde_json::json;
 use url::Url;
@@ -10,7 +10,6 @@ use crate::notify::chat;
 use crate::notify::marker::Marker;
 use crate::notify::message::RUNBOOK;
 
-/// ntfy.
 pub static NTFY: Service = Service {
     name: "ntfy",
     title: "ntfy",
@@ -29,7 +28,7 @@ pub static NTFY: Service = Service {
     ..Service::DEFAULT
 };
 
-/// Of a longer message, in bytes, ntfy makes an attachment.
+/// In bytes. ntfy turns longer messages into attachments.
 const MESSAGE_MAX: usize = 4096;
 const BUTTON_URL_MAX: usize = 500;
 const TOPIC_MAX: usize = 64;
@@ -44,7 +43,7 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
     }
 }
 
-/// The root keeps user, password and query: they sign in.
+/// The root URL keeps the user info and query, which carry the credentials.
 fn root_and_topic(url: &str) -> Option<(String, String)> {
     let mut url = Url::parse(url).ok()?;
     let path = url.path().trim_end_matches('/').to_owned();
@@ -93,7 +92,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-/// 3 is ntfy's default. Good news wakes nobody.
+/// Only problems get more than ntfy's default priority of 3.
 const fn priority(message: &Message) -> u8 {
     match (message.marker, message.severity) {
         (Marker::Red | Marker::Yellow, Some(Severity::Critical)) => 5,

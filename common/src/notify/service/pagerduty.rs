@@ -10,7 +10,6 @@ use crate::monitor::Severity;
 use crate::notify::chat;
 use crate::notify::message::{DESCRIPTION, LABELS, RUNBOOK};
 
-/// PagerDuty.
 pub static PAGERDUTY: Service = Service {
     name: "pagerduty",
     title: "PagerDuty",
@@ -38,12 +37,12 @@ pub static PAGERDUTY: Service = Service {
 
 const KEY: &str = "key";
 const KEY_LEN: usize = 32;
-/// Longest summary that PagerDuty takes.
+/// PagerDuty's limit for the summary.
 const TEXT_MAX: usize = 1024;
 
 fn check(settings: &mut Settings, problems: &mut Problems) {
     let length = settings.get(KEY).chars().count();
-    // What speaks the same at another address has keys of its own.
+    // Compatible services at other addresses have their own key formats.
     if length != KEY_LEN
         && settings
             .url_or(PAGERDUTY.address)

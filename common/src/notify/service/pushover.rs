@@ -8,7 +8,6 @@ use super::{
 };
 use crate::notify::{chat, reminders};
 
-/// Pushover.
 pub static PUSHOVER: Service = Service {
     name: "pushover",
     title: "Pushover",

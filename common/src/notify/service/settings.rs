@@ -1,8 +1,8 @@
-//! What users set for a service. Flags, keys of files, forms and storage follow from it.
+//! Defines service settings, from which flags, configuration keys, forms and storage are derived.
 
 use std::collections::BTreeMap;
 
-/// The setting that says where requests go. The address guard judges it.
+/// The name of the request URL setting, which is subject to the address policy.
 pub const URL: &str = "url";
 /// The name of [`Setting::access_token`].
 pub const ACCESS_TOKEN: &str = "access_token";
@@ -11,26 +11,25 @@ pub const FROM: &str = "from";
 /// The name of [`Setting::recipient`].
 pub const TO: &str = "to";
 
-/// One thing that users set.
+/// The definition of one setting.
 pub struct Setting {
-    /// Its key in files and in the API.
+    /// The key in configuration files and the API.
     pub name: &'static str,
-    /// Its flag as help shows it.
+    /// The flag with its placeholder, as shown in help.
     pub flag: &'static str,
-    /// Its label in forms.
+    /// The label in forms.
     pub label: &'static str,
-    /// What it is, for editors and forms.
+    /// The help text for editors and forms.
     pub help: &'static str,
-    /// The same for the command line.
+    /// The help text for the CLI.
     pub flag_help: &'static str,
-    /// Stored sealed, and never answered.
+    /// Secrets are stored encrypted and never returned.
     pub is_secret: bool,
-    /// Whether a channel without it is refused.
     pub is_required: bool,
 }
 
 impl Setting {
-    /// For a service that has an address of its own.
+    /// The optional URL override of a service that has a default API URL.
     pub(super) const OTHER_ADDRESS: Self = Self {
         label: "API URL",
         is_required: false,
@@ -107,25 +106,24 @@ impl Setting {
         }
     }
 
-    /// Sets the label.
     #[must_use]
     pub const fn labeled(self, label: &'static str) -> Self {
         Self { label, ..self }
     }
 }
 
-/// The values of one channel, secrets in the clear: hence no `Debug`.
+/// The settings of one channel. Has no `Debug`, because it contains plaintext secrets.
 #[derive(Clone, Default)]
 pub struct Settings(BTreeMap<String, String>);
 
 impl Settings {
-    /// Empty where it is not set.
+    /// Returns an empty string if the setting is unset.
     #[must_use]
     pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
     }
 
-    /// An empty value unsets it.
+    /// An empty value removes the setting.
     pub fn set(&mut self, name: &str, value: &str) {
         match value {
             "" => self.0.remove(name),
@@ -138,13 +136,13 @@ impl Settings {
         self.0.iter().map(|(name, value)| (&**name, &**value))
     }
 
-    /// [`URL`], or else the service's own address.
+    /// The [`URL`] setting, or `address` if it is unset.
     #[must_use]
     pub fn url_or<'a>(&'a self, address: &'a str) -> &'a str {
         self.0.get(URL).map_or(address, String::as_str)
     }
 
-    /// All values as one path, for [`super::said`] to leave out.
+    /// All values joined as a path, for [`super::redacted_excerpt`] to mask.
     pub(super) fn joined(&self) -> String {
         self.iter().flat_map(|(_, value)| [value, "/"]).collect()
     }

@@ -9,7 +9,6 @@ use super::{
 use crate::notify::chat;
 use crate::notify::delivery::FailureKind;
 
-/// Signal.
 pub static SIGNAL: Service = Service {
     name: "signal",
     title: "Signal",

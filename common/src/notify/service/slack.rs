@@ -1,17 +1,15 @@
-//! Messages as Slack's incoming webhooks take them: a heading, the facts beside a coloured bar, and
-//! the whole as text for notifications and for services that know no blocks.
+//! Slack incoming webhooks: a header, the facts next to a colored bar, and a plain `text` version
+//! for push notifications and services without blocks.
 //!
-//! Within Slack's documented limits whatever a message holds, since Slack takes a payload that is
-//! beyond one of them not at all.
+//! Payloads always stay within the documented limits, because Slack rejects larger ones.
 //!
-//! Nothing that a target or a person wrote calls anybody or makes a link. For Slack `&`, `<` and `>`
-//! are escaped, `verbatim` keeps it from making links and mentions of plain words, and a fact that it
-//! would format, for which it has no escape, is plain text. Other services that take this payload
-//! (Mattermost, Rocket.Chat) read `text` alone, as Markdown and with mentions of their own:
-//! [`chat`] breaks those, and in `text` the links too.
+//! Untrusted text cannot create mentions or links. `&`, `<` and `>` are escaped, and `verbatim`
+//! disables automatic parsing. Formatting has no escape syntax, so a fact that contains any is sent
+//! as plain text. Mattermost and Rocket.Chat read only `text`, as Markdown with their own mentions,
+//! so [`chat`] breaks those mentions and the links in `text`.
 //!
-//! A URL of Discord's gets Discord's message also from a Slack channel: Discord takes Slack's form
-//! (`…/slack`), but of it neither blocks nor the word that nobody is to be called.
+//! A Slack channel with a Discord URL sends Discord's payload, because Discord's `…/slack` endpoint
+//! supports neither blocks nor disabling mentions.
 
 use serde_json::{Value, json};
 use url::Url;
@@ -22,7 +20,7 @@ use crate::notify::chat;
 use crate::notify::delivery::Answer;
 use crate::notify::message::{DESCRIPTION, Fact, Message, RUNBOOK};
 
-/// Slack, and what takes the same.
+/// Slack and compatible services.
 pub static SLACK: Service = Service {
     name: "slack",
     title: "Slack",
@@ -47,15 +45,14 @@ pub static SLACK: Service = Service {
     ..Service::DEFAULT
 };
 
-/// What Slack's hosts end with, and the one that takes messages.
+/// Slack's domain and its webhook host.
 const DOMAIN: &str = "slack.com";
 const HOOKS: &str = "hooks.slack.com";
 
-/// Longest heading.
 const HEADER_MAX: usize = 150;
-/// Longest text of a block, and of the text beside the blocks.
+/// The limit for a block's text and for the top-level `text`.
 const TEXT_MAX: usize = 3000;
-/// Most blocks of facts; with heading and link far below Slack's 50.
+/// With the header and links, this stays below Slack's limit of 50 blocks.
 const SECTIONS_MAX: usize = 40;
 
 fn request(url: &str, message: &Message) -> Request {
@@ -68,7 +65,7 @@ fn request(url: &str, message: &Message) -> Request {
     }
 }
 
-/// Slack refuses in plain text, by one word such as `invalid_blocks` or `no_service`.
+/// Slack's errors are plain text codes such as `invalid_blocks` or `no_service`.
 fn answer(url: &str, reply: &Reply) -> Answer {
     match Endpoint::is_discords(url) {
         true => discord::answer(url, reply),
@@ -85,9 +82,9 @@ fn place(url: &Url) -> Option<Place> {
     let mut path = url.path().split('/').filter(|part| !part.is_empty());
     match (host, path.next(), path.next()) {
         (HOOKS, Some("services"), Some(_)) => Some(Place::Webhook),
-        // They start a workflow, which may take anything.
+        // Workflows may accept any payload.
         (HOOKS, Some("workflows" | "triggers"), Some(_)) => None,
-        // As Slack once gave them out: `TEAM.slack.com/services/hooks/incoming-webhook?token=…`.
+        // The legacy format: `TEAM.slack.com/services/hooks/incoming-webhook?token=…`.
         (_, Some("services"), Some("hooks")) => Some(Place::Webhook),
         _ => Some(Place::Page),
     }
@@ -141,7 +138,7 @@ enum Section {
     Plain(String),
 }
 
-/// The facts, a line each, as few blocks as hold them.
+/// Packs the facts into as few blocks as possible, one per line.
 fn sections(message: &Message) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     // Blocks have no total size limit.
@@ -164,28 +161,28 @@ fn sections(message: &Message) -> Vec<Section> {
     sections
 }
 
-/// Whether Slack would show a part of the text in bold, italics, struck out or as code: from a sign
-/// at the beginning of a word to the same one at the end of a word.
+/// Whether Slack would render part of the text as bold, italic, strikethrough or code: a delimiter
+/// starts a word, and the same delimiter ends one.
 fn is_formatted(text: &str) -> bool {
-    let opens = |sign: char| {
+    let opens = |delimiter: char| {
         let mut before = ' ';
         let mut chars = text.char_indices().peekable();
         while let Some((at, c)) = chars.next() {
             let follows = chars.peek().is_some_and(|(_, next)| !next.is_whitespace());
-            if c == sign && !before.is_alphanumeric() && follows {
+            if c == delimiter && !before.is_alphanumeric() && follows {
                 return Some(at + c.len_utf8());
             }
             before = c;
         }
         None
     };
-    let closes = |sign: char, rest: &str| {
-        let mut ends = rest.match_indices(sign);
+    let closes = |delimiter: char, rest: &str| {
+        let mut ends = rest.match_indices(delimiter);
         ends.any(|(at, _)| !rest[..at].ends_with(char::is_whitespace))
     };
     ['*', '_', '~', '`']
         .into_iter()
-        .any(|sign| opens(sign).is_some_and(|at| closes(sign, &text[at..])))
+        .any(|delimiter| opens(delimiter).is_some_and(|at| closes(delimiter, &text[at..])))
 }
 
 fn section(section: &Section) -> Value {
@@ -196,8 +193,8 @@ fn section(section: &Section) -> Value {
     json!({ "type": "section", "text": text })
 }
 
-/// What notifications show, and services that take Slack's payload but know no blocks. The link
-/// stands as it is, for a service that knows nothing of Slack's brackets.
+/// The text for push notifications and for compatible services without blocks. Links are bare URLs,
+/// because those services may not support Slack's link markup.
 fn text(message: &Message, title: &str, link: Option<&str>, ack_link: Option<&str>) -> String {
     let mut lines = vec![fit_unlinked(title, HEADER_MAX)];
     let mut room = TEXT_MAX - chat::size(&lines[0]);
@@ -225,7 +222,7 @@ fn fit(text: &str, max: usize) -> String {
     chat::fit(text, max, |c, _| escape(c))
 }
 
-/// For services that make a link of every address: one that is broken behind its scheme is none.
+/// Also breaks URLs after the scheme, for services that link them automatically.
 fn fit_unlinked(text: &str, max: usize) -> String {
     chat::fit(text, max, |c, next| match (c, next) {
         (':', Some('/')) => Some(":\u{200b}"),

@@ -1,5 +1,5 @@
-//! Microsoft Teams, by the webhook of a workflow: an Adaptive Card. Its texts are `TextRun`s, which
-//! unlike `TextBlock`s and `FactSet`s are not read as Markdown.
+//! Microsoft Teams: an Adaptive Card posted to a workflow webhook. It uses `TextRun`s, which unlike
+//! `TextBlock`s and `FactSet`s are not parsed as Markdown.
 
 use std::time::Duration;
 
@@ -11,7 +11,6 @@ use crate::notify::chat;
 use crate::notify::delivery::RateLimit;
 use crate::notify::message::RUNBOOK;
 
-/// Teams.
 pub static TEAMS: Service = Service {
     name: "teams",
     title: "Teams",
@@ -45,7 +44,7 @@ pub static TEAMS: Service = Service {
 };
 
 const CARD: &str = "card";
-/// Room for facts, in bytes. Teams drops a card above 28 KB, counted as UTF-16, after it answered 202.
+/// In bytes. Teams responds with 202 to a card above 28 KB of UTF-16, and then drops it.
 const FACTS_MAX: usize = 7_000;
 
 fn check(settings: &mut Settings, problems: &mut Problems) {

@@ -1,5 +1,5 @@
-//! Telegram's Bot API. Messages are plain text, so that nothing in them is markup. Links are written
-//! out, since Telegram refuses a button to a host such as `localhost`.
+//! Telegram's Bot API. Messages are plain text, which prevents markup injection. Links are inline,
+//! because Telegram rejects buttons that link to hosts such as `localhost`.
 
 use std::time::Duration;
 
@@ -9,7 +9,6 @@ use url::Url;
 use super::{Answer, Outgoing, Problems, Reply, Request, Service, Setting, Settings};
 use crate::notify::chat;
 
-/// Telegram.
 pub static TELEGRAM: Service = Service {
     name: "telegram",
     title: "Telegram",
@@ -59,13 +58,13 @@ const TOPIC: &str = "topic";
 const TEXT_MAX: usize = 4096;
 
 fn check(settings: &mut Settings, problems: &mut Problems) {
-    // A token has a colon of its own.
-    let given = settings.get(TOKEN).to_owned();
-    if let Some((colon, _)) = given.match_indices(':').nth(1)
+    // The token itself contains one colon.
+    let configured = settings.get(TOKEN).to_owned();
+    if let Some((colon, _)) = configured.match_indices(':').nth(1)
         && settings.get(CHAT).is_empty()
     {
-        settings.set(TOKEN, &given[..colon]);
-        settings.set(CHAT, &given[colon + 1..]);
+        settings.set(TOKEN, &configured[..colon]);
+        settings.set(CHAT, &configured[colon + 1..]);
     }
     let is_word = |text: &str| {
         !text.is_empty()
@@ -96,7 +95,7 @@ fn check(settings: &mut Settings, problems: &mut Problems) {
             "includes a topic ID",
             "specify the topic separately with --topic, or `topic` in a configuration file",
         ),
-        // Not repeated: written in the wrong order, it is the secret.
+        // The value is not quoted: if the parts were swapped, it is the secret.
         _ => problems.add(
             "telegram.chat",
             "is not a numeric chat ID or an @name",
@@ -144,15 +143,15 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-/// An address without a path is a Bot API server; any other is taken whole.
+/// A URL without a path is a Bot API server. Any other URL is used unchanged.
 fn address(settings: &Settings) -> String {
-    let given = settings.url_or(TELEGRAM.address);
-    match Url::parse(given) {
+    let configured = settings.url_or(TELEGRAM.address);
+    match Url::parse(configured) {
         Ok(mut url) if url.path() == "/" => {
             url.set_path(&format!("/bot{}/sendMessage", settings.get(TOKEN)));
             url.into()
         }
-        Ok(_) | Err(_) => given.to_owned(),
+        Ok(_) | Err(_) => configured.to_owned(),
     }
 }
 

@@ -10,7 +10,6 @@ use super::{
 };
 use crate::notify::chat;
 
-/// Twilio.
 pub static TWILIO: Service = Service {
     name: "twilio",
     title: "Twilio",

@@ -1,4 +1,4 @@
-//! Silences and reminders, from an incident's transitions to what its channels hear and when.
+//! Tests which notifications channels receive, and when, with silences and reminders.
 
 use std::collections::BTreeSet;
 

@@ -33,7 +33,7 @@ pub(super) fn check(source: &str, syntax: Syntax) -> Result<(), TemplateError> {
         .unwrap_or_else(PoisonError::into_inner)
         .clone();
     paths.extend(template.undeclared_variables(true));
-    // What is set within an `if` counts as undeclared after it.
+    // A variable that is set inside an `if` is reported as undeclared after it.
     let is_defined = |name: &str| {
         source.contains(&format!("set {name}")) || environment.globals().any(|(it, _)| it == name)
     };

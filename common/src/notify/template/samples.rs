@@ -1,4 +1,4 @@
-//! An event of every type and shape, to try templates on.
+//! Sample events of every type and shape, for validating templates.
 
 use std::time::Duration;
 
@@ -201,7 +201,7 @@ fn monitor() -> MonitorPart {
     }
 }
 
-/// With quotes, which break a template that prints it unescaped.
+/// Contains quotes, to detect templates that print it unescaped.
 fn reason(status_code: Option<u16>) -> ReasonPart {
     ReasonPart {
         code: "http_status".into(),

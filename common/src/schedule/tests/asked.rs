@@ -1,4 +1,4 @@
-//! Runs outside the slots.
+//! Scheduling of on-demand checks.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Sleep and steps of the wall clock.
+//! Process suspension and wall clock steps.
 
 use super::*;
 use crate::schedule::scheduler::START_STEP;

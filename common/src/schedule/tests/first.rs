@@ -1,4 +1,4 @@
-//! First checks: at once for a few, no burst for many.
+//! First checks are immediate for a few monitors and rate-limited for many.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! ConcurrencyLimits, lateness, overload.
+//! Concurrency limits, lateness and overload.
 
 use super::*;
 use crate::schedule::scheduler::START_STEP;

@@ -1,5 +1,5 @@
-//! The scheduler driven by a world with clocks of its own: checks last as long as the test says,
-//! and every start is watched against the rules.
+//! A harness that drives the scheduler with simulated clocks and check durations, and asserts its
+//! invariants at every start.
 
 mod asked;
 mod clocks;

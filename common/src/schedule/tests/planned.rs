@@ -1,4 +1,4 @@
-//! What the slots are, and what an edit does to them.
+//! Scheduled check times, and how edits affect them.
 
 use super::*;
 use crate::schedule::scheduler::START_STEP;

@@ -1,4 +1,4 @@
-//! The rules that hold whatever happens, in whatever order.
+//! Property tests of the scheduler's invariants.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Checks that the coordinator asks for, and those of them that wait for their revision.
+//! Resolves on-demand check requests, and defers those that need a newer assignment revision.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,43 +12,43 @@ use crate::session::assignment::Assigned;
 use crate::session::messages::{CheckNow, Target};
 use crate::time::Time;
 
-/// How many may wait for a revision; the oldest goes when more come.
+/// The maximum number of deferred requests. The oldest is dropped on overflow.
 pub const WAITING_MAX: usize = 1024;
-/// How long one may wait: longer than a round lasts, it helps nobody.
+/// How long a request may be deferred. It is useless once its confirmation round has ended.
 pub const WAITS_FOR: Duration = Duration::from_secs(60);
 
-/// Runs to make now, outside the slots.
+/// An on-demand check request that is ready to run.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RunNow {
-    /// Names the runs: [`crate::result::Run::Asked`].
+    /// Identifies the runs in [`crate::result::Run::Asked`].
     pub nonce: u64,
-    /// How many.
+    /// The number of runs.
     pub count: u32,
-    /// Between two starts.
+    /// The time between two starts.
     pub spacing: Duration,
-    /// When the first one starts.
+    /// When the first run starts.
     pub first_at: Time,
-    /// What to check.
+    /// The target.
     pub what: What,
-    /// The bound of each run.
+    /// The timeout of each run.
     pub timeout: Duration,
-    /// Somebody waits: hand what is seen back as [`super::Input::Answered`], not as a result.
+    /// Whether a caller is waiting. If so, report the results as [`super::Input::Answered`].
     pub answer: bool,
 }
 
-/// What to check outside the slots.
+/// The target of an on-demand check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum What {
     /// An assigned monitor.
     Monitor(Assignment),
-    /// Something that is assigned to nobody.
+    /// An ad hoc check without a stored monitor.
     Inline(Arc<CheckSpec>),
 }
 
-/// What becomes of a request.
+/// The action to take for a request.
 pub(super) enum Asked {
     Run(Box<RunNow>),
-    /// It cannot be answered, and somebody waits.
+    /// The check cannot run, and the waiting caller needs an error.
     Refuse {
         nonce: u64,
         reason: Reason,
@@ -61,59 +61,59 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// Runs the request, or lets it wait for its revision.
-    pub(super) fn take(&mut self, ask: CheckNow, held: &Held, now: Time) -> Option<Asked> {
-        if lacks_revision(&ask, held) {
+    /// Resolves the request, or defers it until its revision arrives.
+    pub(super) fn take(&mut self, request: CheckNow, current: &Held, now: Time) -> Option<Asked> {
+        if lacks_revision(&request, current) {
             if self.list.len() >= WAITING_MAX {
                 self.list.pop_front();
             }
-            self.list.push_back((now, ask));
+            self.list.push_back((now, request));
             return None;
         }
-        start(ask, held, now, now)
+        start(request, current, now, now)
     }
 
-    /// What can run since the assignment changed.
-    pub(super) fn ready(&mut self, held: &Held, now: Time) -> Vec<Asked> {
+    /// Resolves the requests that an assignment change has unblocked.
+    pub(super) fn ready(&mut self, current: &Held, now: Time) -> Vec<Asked> {
         let mut ready = Vec::new();
-        for (at, ask) in std::mem::take(&mut self.list) {
+        for (at, request) in std::mem::take(&mut self.list) {
             if now.since(at) > WAITS_FOR {
                 continue;
             }
-            if lacks_revision(&ask, held) {
-                self.list.push_back((at, ask));
+            if lacks_revision(&request, current) {
+                self.list.push_back((at, request));
             } else {
-                ready.extend(start(ask, held, at, now));
+                ready.extend(start(request, current, at, now));
             }
         }
         ready
     }
 
-    /// The session broke: the rounds that asked are over before it stands again.
+    /// Call on disconnect. The confirmation rounds will have ended before the agent reconnects.
     pub(super) fn clear(&mut self) {
         self.list.clear();
     }
 }
 
-fn lacks_revision(ask: &CheckNow, held: &Held) -> bool {
-    match ask.what {
+fn lacks_revision(request: &CheckNow, current: &Held) -> bool {
+    match request.what {
         Target::Monitor { revision, .. } => {
-            held.position().is_none_or(|have| have.revision < revision)
+            current.position().is_none_or(|have| have.revision < revision)
         }
         Target::Inline(_) => false,
     }
 }
 
-fn start(ask: CheckNow, held: &Held, received: Time, now: Time) -> Option<Asked> {
-    let answer = ask.answer;
+fn start(request: CheckNow, current: &Held, received: Time, now: Time) -> Option<Asked> {
+    let answer = request.answer;
     let refuse = move |reason: Reason| {
         answer.then_some(Asked::Refuse {
-            nonce: ask.nonce,
+            nonce: request.nonce,
             reason,
         })
     };
-    let what = match ask.what {
-        Target::Monitor { monitor, .. } => match held.get(monitor) {
+    let target = match request.what {
+        Target::Monitor { monitor, .. } => match current.get(monitor) {
             Some(Assigned::Known(assignment)) => What::Monitor(assignment.clone()),
             Some(Assigned::Unreadable { reject, .. }) => {
                 return refuse(Reason::new(ReasonCode::AgentCapability, &reject.text));
@@ -123,18 +123,18 @@ fn start(ask: CheckNow, held: &Held, received: Time, now: Time) -> Option<Asked>
         Target::Inline(Some(spec)) => What::Inline(spec),
         Target::Inline(None) => return refuse(unreadable()),
     };
-    let own = match &what {
+    let default_timeout = match &target {
         What::Monitor(assignment) => assignment.check.timeout,
         What::Inline(spec) => spec.timeout,
     };
     Some(Asked::Run(Box::new(RunNow {
-        nonce: ask.nonce,
-        count: ask.count,
-        spacing: ask.spacing,
-        first_at: (received + ask.delay).max(now),
-        what,
-        timeout: ask.timeout.unwrap_or(own),
-        answer: ask.answer,
+        nonce: request.nonce,
+        count: request.count,
+        spacing: request.spacing,
+        first_at: (received + request.delay).max(now),
+        what: target,
+        timeout: request.timeout.unwrap_or(default_timeout),
+        answer: request.answer,
     })))
 }
 

@@ -1,5 +1,5 @@
-//! The agent's side of everything but results: connecting, the assignment, checks that are asked
-//! for, summaries, leaving.
+//! The agent's handling of control messages: handshake, assignment, on-demand checks, vote
+//! summaries and `GoAway`.
 
 use std::time::Duration;
 
@@ -114,15 +114,15 @@ impl AgentEnd {
                 self.changed(change, now, out);
             }
             CoordinatorMessage::CheckNow(ask) => {
-                let asked = self.waiting.take(ask, &self.held, now);
-                self.run(asked, out);
+                let action = self.waiting.take(ask, &self.held, now);
+                self.run(action, out);
             }
             CoordinatorMessage::Ack(ack) => self.acked(&ack, now, out),
             CoordinatorMessage::Pulse { .. } => {}
             CoordinatorMessage::AskSummary { ask, monitors } => {
                 self.summarise(ask, &monitors, now, out);
             }
-            CoordinatorMessage::GoAway { window, why } => self.go_away(window, why, out),
+            CoordinatorMessage::GoAway { window, why: reason } => self.go_away(window, reason, out),
         }
     }
 
@@ -144,9 +144,9 @@ impl AgentEnd {
         }
     }
 
-    fn run(&self, asked: impl IntoIterator<Item = Asked>, out: &mut Vec<Effect>) {
-        for asked in asked {
-            match asked {
+    fn run(&self, action: impl IntoIterator<Item = Asked>, out: &mut Vec<Effect>) {
+        for action in action {
+            match action {
                 Asked::Run(run) => out.push(Effect::Run(run)),
                 Asked::Refuse { nonce, reason } => {
                     let answer = Err(reason);
@@ -173,20 +173,20 @@ impl AgentEnd {
         self.send(AgentMessage::AskSnapshot, out);
     }
 
-    fn summarise(&self, ask: u64, monitors: &[MonitorId], now: Time, out: &mut Vec<Effect>) {
+    fn summarise(&self, request_id: u64, monitors: &[MonitorId], now: Time, out: &mut Vec<Effect>) {
         let mut rest = self.summaries.entries(monitors, now).into_iter();
         loop {
             let entries = rest.by_ref().take(SUMMARY_MAX).collect();
             let last = rest.len() == 0;
-            self.send(AgentMessage::Summary { entries, last, ask }, out);
+            self.send(AgentMessage::Summary { entries, last, ask: request_id }, out);
             if last {
                 return;
             }
         }
     }
 
-    fn go_away(&mut self, window: Duration, why: Leave, out: &mut Vec<Effect>) {
-        match why {
+    fn go_away(&mut self, window: Duration, reason: Leave, out: &mut Vec<Effect>) {
+        match reason {
             Leave::Drain => {
                 if let Link::Up(up) = &mut self.link {
                     up.leaves_within = Some(window);
@@ -198,12 +198,12 @@ impl AgentEnd {
                 self.contact = Contact::Rejected;
                 self.lapse(out);
                 out.push(Effect::Disconnect);
-                out.push(Effect::Stop(why));
+                out.push(Effect::Stop(reason));
             }
         }
     }
 
-    /// What time alone brings.
+    /// Handles reconnects, timeouts, keepalives, batching delays and assignment expiry.
     pub(super) fn due(&mut self, now: Time, out: &mut Vec<Effect>) {
         match &mut self.link {
             Link::Down { retry_at } if *retry_at <= now => {
@@ -213,8 +213,8 @@ impl AgentEnd {
             Link::Greeting { since } if now.since(*since) >= WELCOME_WAIT => self.disconnect(out),
             Link::Up(up) if up.silent_at() <= now => self.disconnect(out),
             Link::Up(up) => {
-                let pulse = up.pulse_due(now);
-                if pulse {
+                let keepalive_due = up.pulse_due(now);
+                if keepalive_due {
                     self.pulse(now, out);
                 }
                 self.flush(now, out);
@@ -223,8 +223,8 @@ impl AgentEnd {
             Link::Down { .. } | Link::Opening | Link::Greeting { .. } | Link::Closing => {}
             Link::Stopped => {}
         }
-        let lapsed = self.away_since.is_some_and(|at| now.since(at) >= self.ttl);
-        if lapsed && self.held.position().is_some() {
+        let expired = self.away_since.is_some_and(|at| now.since(at) >= self.ttl);
+        if expired && self.held.position().is_some() {
             self.lapse(out);
         }
     }

@@ -1,8 +1,8 @@
-//! The assignment that an agent holds: snapshots staged and swapped whole, deltas that must fit.
+//! The agent's copy of its assignment. Snapshots are staged and swapped atomically, and deltas are
+//! verified before they are applied.
 //!
-//! Nothing is changed by a message that does not fit: it returns [`Misfit`], and the agent asks
-//! for a snapshot. Deltas that come while one is under way are passed over, since the snapshot
-//! covers them.
+//! A mismatched message changes nothing and returns [`Mismatch`], after which the agent requests a
+//! snapshot. Deltas are ignored while a snapshot is pending, because it includes them.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use crate::identity::AssignmentDigest;
 use crate::schedule::Assignment;
 use crate::session::assignment::{Assigned, Delta, Position, Reject, RejectWhy, digest};
 
-/// How many monitors an agent checks at most; those beyond are rejected by name.
+/// The maximum number of monitors per agent. Each further monitor is reported as rejected.
 pub const MONITORS_MAX: usize = 100_000;
-/// How many rejects one message tells; whoever reads more has seen what is wrong.
+/// The maximum number of rejections in one message, which is enough to diagnose the cause.
 const REJECTS_MAX: usize = 1000;
 /// The position of an assignment from local storage. No store has this epoch.
 const RESTORED: Position = Position {
@@ -23,20 +23,20 @@ const RESTORED: Position = Position {
     digest: AssignmentDigest::EMPTY,
 };
 
-/// A message that does not fit what the agent holds.
+/// A snapshot or delta is inconsistent with the agent's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Misfit;
 
-/// A change of what has to be checked, to be applied at once and whole.
+/// A change of the assigned monitors, to be applied atomically.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Change {
-    /// What the agent holds with it; `None` once the assignment has lapsed.
+    /// The resulting version. `None` if the assignment has expired.
     pub position: Option<Position>,
     /// New and changed monitors.
     pub upserts: Vec<Upsert>,
     /// Monitors to stop.
     pub removes: Vec<MonitorId>,
-    /// What the session itself rejected, of what came with this.
+    /// The monitors in this change that the session itself rejected.
     pub rejects: Vec<Reject>,
 }
 
@@ -48,16 +48,15 @@ impl Change {
     }
 }
 
-/// A monitor to check from now on.
+/// A new or changed monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Upsert {
-    /// How to check it.
     pub assignment: Assignment,
-    /// It is new here, or means something else than before: check it at once.
+    /// Whether the monitor is new or has a new check hash, and so needs an immediate check.
     pub fresh: bool,
 }
 
-/// The assignment that an agent holds.
+/// The current assignment, and any snapshot that is being received.
 #[derive(Debug)]
 pub(super) struct Held {
     limit: usize,
@@ -123,7 +122,7 @@ impl Held {
         self.monitors.get(&monitor)
     }
 
-    /// What is rejected of all that is held, as far as one message takes it.
+    /// The rejected monitors, up to the limit for one message.
     pub(super) fn rejects(&self) -> Vec<Reject> {
         self.rejected.values().take(REJECTS_MAX).cloned().collect()
     }
@@ -132,21 +131,21 @@ impl Held {
         REJECTS_MAX.saturating_sub(self.rejected.len())
     }
 
-    /// A change is in force, but for these.
+    /// Records the monitors that were rejected while applying a change.
     pub(super) fn rejected(&mut self, rejects: Vec<Reject>) {
-        let held = rejects
+        let assigned = rejects
             .into_iter()
             .filter(|r| self.monitors.contains_key(&r.monitor));
-        self.rejected.extend(held.map(|r| (r.monitor, r)));
+        self.rejected.extend(assigned.map(|r| (r.monitor, r)));
     }
 
-    /// The stream broke: what was staged is gone, what is held stays.
+    /// Discards a partial snapshot and keeps the current assignment.
     pub(super) fn disconnected(&mut self) {
         self.staged = None;
         self.awaits_snapshot = false;
     }
 
-    /// A snapshot was asked for, or announced by Welcome.
+    /// Call when a snapshot is requested, or announced by Welcome.
     pub(super) fn await_snapshot(&mut self) {
         self.staged = None;
         self.awaits_snapshot = true;
@@ -165,8 +164,8 @@ impl Held {
         let staged = self.staged.as_mut().ok_or(Misfit)?;
         for item in monitors {
             // An unchanged monitor keeps the specification that it shares with the scheduler.
-            let held = self.monitors.get(&item.monitor());
-            let unchanged = held.filter(|held| **held == item).cloned();
+            let current = self.monitors.get(&item.monitor());
+            let unchanged = current.filter(|current| **current == item).cloned();
             staged.monitors.push(unchanged.unwrap_or(item));
         }
         if staged.monitors.len() > staged.expected {
@@ -176,7 +175,7 @@ impl Held {
         Ok(())
     }
 
-    /// Swaps to the staged set, if it is what was announced.
+    /// Activates the staged snapshot if it has the announced size and digest.
     pub(super) fn end(&mut self) -> Result<Change, Misfit> {
         let staged = self.staged.take().ok_or(Misfit)?;
         let as_announced = staged.monitors.len() == staged.expected
@@ -193,25 +192,26 @@ impl Held {
             let before = old.get(&item.monitor());
             self.put(item, before, &mut change);
         }
-        let gone = |monitor: &MonitorId| !self.monitors.contains_key(monitor);
-        change.removes.extend(old.into_keys().filter(gone));
+        let is_removed = |monitor: &MonitorId| !self.monitors.contains_key(monitor);
+        change.removes.extend(old.into_keys().filter(is_removed));
         // Inserting in order leaves the nodes half empty, whereas collecting fills them.
         self.monitors = std::mem::take(&mut self.monitors).into_iter().collect();
-        let held = |monitor: &MonitorId, _: &mut Reject| self.monitors.contains_key(monitor);
-        self.rejected.retain(held);
+        let is_assigned = |monitor: &MonitorId, _: &mut Reject| self.monitors.contains_key(monitor);
+        self.rejected.retain(is_assigned);
         Ok(change)
     }
 
-    /// Applies a delta, if it follows what is held. `None` while a snapshot is under way.
+    /// Applies a delta that follows the current revision. Returns `None` while a snapshot is
+    /// pending.
     pub(super) fn delta(&mut self, delta: Delta) -> Result<Option<Change>, Misfit> {
         if self.awaits_snapshot {
             return Ok(None);
         }
-        let held = self.position.ok_or(Misfit)?;
-        let fits = held.scope == delta.position.scope
-            && held.epoch == delta.position.epoch
-            && held.revision == delta.prev_revision;
-        if !fits || self.digest_after(&delta, held) != delta.position.digest {
+        let current = self.position.ok_or(Misfit)?;
+        let follows = current.scope == delta.position.scope
+            && current.epoch == delta.position.epoch
+            && current.revision == delta.prev_revision;
+        if !follows || self.digest_after(&delta, current) != delta.position.digest {
             return Err(Misfit);
         }
         self.position = Some(delta.position);
@@ -235,7 +235,7 @@ impl Held {
         Ok(Some(change))
     }
 
-    /// The time without a coordinator was too long: nothing is held any more.
+    /// Clears the assignment.
     pub(super) fn lapse(&mut self) -> Change {
         self.position = None;
         self.excess.clear();
@@ -256,8 +256,8 @@ impl Held {
         }
     }
 
-    fn digest_after(&self, delta: &Delta, held: Position) -> AssignmentDigest {
-        let mut digest = held.digest;
+    fn digest_after(&self, delta: &Delta, current: Position) -> AssignmentDigest {
+        let mut digest = current.digest;
         let mut touched = BTreeMap::new();
         for &monitor in &delta.removes {
             touched.insert(monitor, None);
@@ -296,17 +296,17 @@ impl Held {
         if before != Some(&item) {
             self.rejected.remove(&item.monitor());
         }
-        let meant = before.and_then(known).map(|b| b.meaning);
+        let previous_hash = before.and_then(known).map(|b| b.meaning);
         match &item {
             Assigned::Known(assignment) if before != Some(&item) => change.upserts.push(Upsert {
-                fresh: meant != Some(assignment.meaning),
+                fresh: previous_hash != Some(assignment.meaning),
                 assignment: assignment.clone(),
             }),
             Assigned::Known(_) => {}
             Assigned::Unreadable { reject, .. } => {
                 change.rejects.push(reject.clone());
-                // What runs under the older specification would be reported under a wrong one.
-                if meant.is_some() {
+                // Stop the previous check, whose specification is now outdated.
+                if previous_hash.is_some() {
                     change.removes.push(reject.monitor);
                 }
             }

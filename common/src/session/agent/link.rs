@@ -1,4 +1,4 @@
-//! How an agent stands to the coordinator.
+//! The state and timers of the agent's connection to the coordinator.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use crate::id::SessionId;
 use crate::session::messages::Welcome;
 use crate::time::Time;
 
-/// The least wait before a Backfill that broke is tried again.
+/// The minimum delay before a failed Backfill stream is retried.
 pub(super) const BACKFILL_RETRY: Duration = Duration::from_secs(5);
 
 /// The state of the connection.
@@ -21,23 +21,23 @@ pub(super) enum Link {
         since: Time,
     },
     Up(Up),
-    /// Closed from here; the stream's end has not been reported yet.
+    /// Closed locally, but the end of the stream has not been reported yet.
     Closing,
     Stopped,
 }
 
-/// A session that stands.
+/// An established session.
 #[derive(Debug)]
 pub(super) struct Up {
     pub(super) session: SessionId,
     pub(super) credits: usize,
     pub(super) last_heard: Time,
-    /// Something that waits must not wait.
+    /// Whether pending results must be sent without a batching delay.
     pub(super) urgent: bool,
-    /// When what waits is sent in any case.
+    /// The deadline for sending pending results.
     pub(super) flush_at: Option<Time>,
     pub(super) backfill: Backfill,
-    /// The coordinator goes: come back within this time.
+    /// Set while the coordinator is draining: the window in which to reconnect.
     pub(super) leaves_within: Option<Duration>,
     period: Duration,
     next_pulse: Time,
@@ -60,8 +60,8 @@ impl Link {
                     Backfill::Failed { retry_at } => Some(retry_at),
                     Backfill::Idle | Backfill::Open { .. } => None,
                 };
-                let certain = up.next_pulse.min(up.silent_at());
-                up.flush_at.into_iter().chain(retry).chain([certain]).min()
+                let deadline = up.next_pulse.min(up.silent_at());
+                up.flush_at.into_iter().chain(retry).chain([deadline]).min()
             }
             Self::Opening | Self::Closing | Self::Stopped => None,
         }
@@ -83,12 +83,12 @@ impl Up {
         }
     }
 
-    /// When the coordinator's silence ends the session.
+    /// When the session times out unless a message arrives.
     pub(super) fn silent_at(&self) -> Time {
         self.last_heard + self.period * PULSES_MISSED
     }
 
-    /// Whether a pulse is due; the next one is then a period away.
+    /// Returns whether a keepalive is due, and if so schedules the next.
     pub(super) fn pulse_due(&mut self, now: Time) -> bool {
         let due = self.next_pulse <= now;
         if due {

@@ -1,28 +1,25 @@
-//! When an agent comes back: soon after the coordinator does, and with full jitter, so that a
-//! thousand agents do not return at once.
+//! Reconnection backoff, with full jitter so that agents do not all reconnect together.
 //!
-//! Until an agent is back its votes age and nobody can ask it anything. An attempt costs next to
-//! nothing, so the waits grow no longer than [`LONGEST`]: with an attempt that is still under way
-//! when the coordinator returns, an agent is connected within five seconds of that.
+//! A disconnected agent's votes age, and it cannot run confirmation checks. Attempts are cheap, so
+//! the backoff is capped at [`BACKOFF_MAX`]. Even with an attempt in progress, an agent reconnects
+//! within five seconds of the coordinator's return.
 
 use std::time::Duration;
 
-/// The bound of the first wait.
+/// The upper limit of the first delay.
 const FIRST: Duration = Duration::from_secs(1);
-/// The bound of all waits.
 const LONGEST: Duration = Duration::from_secs(2);
-/// The least wait after a refusal, which somebody has to mend: asking at once would get the same
-/// answer. As much again is random.
+/// The minimum delay after a rejection, which an operator must fix. Jitter adds up to the same
+/// amount.
 const REFUSED: Duration = Duration::from_secs(15);
 
-/// Counts the attempts since a session stood.
+/// Counts the attempts since the last established session.
 #[derive(Debug, Default)]
 pub(super) struct Reconnect {
     attempts: u32,
 }
 
 impl Reconnect {
-    /// A session stands.
     pub(super) fn stands(&mut self) {
         self.attempts = 0;
     }
@@ -40,7 +37,7 @@ impl Reconnect {
     }
 }
 
-/// A part of a span; anything that is no fraction counts as the whole.
+/// Scales `span` by `jitter`. A value outside `0.0..1.0` counts as 1.
 pub(super) fn fraction_of(span: Duration, jitter: f64) -> Duration {
     if (0.0..1.0).contains(&jitter) {
         span.mul_f64(jitter)

@@ -1,4 +1,4 @@
-//! Results on their way in one stream: a queue whose front is sent and not acked.
+//! The send queue of one result stream, with sequence numbers and cumulative acknowledgments.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ const OBSERVATIONS_MAX: usize = 64;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct NeverSent;
 
-/// A queue of results: the first `sent` of them are on their way, numbered from `front_seq`.
+/// The first `sent` results are in flight, numbered from `front_seq`.
 #[derive(Debug)]
 pub(super) struct ResultQueue {
     items: VecDeque<CheckResult>,
@@ -37,17 +37,16 @@ impl ResultQueue {
         self.items.is_empty()
     }
 
-    /// How many are sent and not acked.
+    /// The number of results that are sent but not acknowledged.
     pub(super) const fn in_flight(&self) -> usize {
         self.sent
     }
 
-    /// How many wait to be sent.
     pub(super) fn unsent(&self) -> usize {
         self.items.len() - self.sent
     }
 
-    /// The number that the next result sent gets.
+    /// The sequence number of the next result to send.
     pub(super) fn next_seq(&self) -> u64 {
         self.front_seq + self.sent as u64
     }
@@ -64,7 +63,7 @@ impl ResultQueue {
         self.items.push_back(result);
     }
 
-    /// Puts `results` before all others; only while nothing is sent.
+    /// Must not be called while results are in flight.
     pub(super) fn prepend(&mut self, results: impl DoubleEndedIterator<Item = CheckResult>) {
         debug_assert_eq!(self.sent, 0, "numbers of sent results must stay");
         for result in results.rev() {
@@ -72,16 +71,16 @@ impl ResultQueue {
         }
     }
 
-    /// Marks up to `most` results as sent, subject to [`OBSERVATIONS_MAX`]. Returns the first sequence
-    /// number and copies of the results.
-    pub(super) fn send(&mut self, most: usize) -> Option<(u64, Vec<CheckResult>)> {
+    /// Marks up to `limit` results as sent, subject to [`OBSERVATIONS_MAX`]. Returns the first
+    /// sequence number and copies of the results.
+    pub(super) fn send(&mut self, limit: usize) -> Option<(u64, Vec<CheckResult>)> {
         let mut observations = 0;
         let fits = |result: &&CheckResult| {
             observations += usize::from(result.observation.is_some());
             observations <= OBSERVATIONS_MAX
         };
         let unsent = self.items.range(self.sent..);
-        let count = unsent.take(most).take_while(fits).count();
+        let count = unsent.take(limit).take_while(fits).count();
         if count == 0 {
             return None;
         }
@@ -92,7 +91,8 @@ impl ResultQueue {
         Some((first, results))
     }
 
-    /// Takes off what is settled; each that may be asked for again goes to `keep`, all to `gone`.
+    /// Removes the acknowledged results. Calls `each` with every result and whether it was
+    /// rejected.
     pub(super) fn ack(
         &mut self,
         ack: &Ack,
@@ -101,21 +101,21 @@ impl ResultQueue {
         if ack.seq >= self.next_seq() {
             return Err(NeverSent);
         }
-        let mut refused = ack.refused.iter().map(|r| r.seq).peekable();
+        let mut rejected = ack.refused.iter().map(|r| r.seq).peekable();
         while self.sent > 0 && self.front_seq <= ack.seq {
-            while refused.next_if(|&seq| seq < self.front_seq).is_some() {}
-            let is_refused = refused.next_if_eq(&self.front_seq).is_some();
+            while rejected.next_if(|&seq| seq < self.front_seq).is_some() {}
+            let is_rejected = rejected.next_if_eq(&self.front_seq).is_some();
             let Some(result) = self.items.pop_front() else {
                 break;
             };
             self.front_seq += 1;
             self.sent -= 1;
-            each(result, is_refused);
+            each(result, is_rejected);
         }
         Ok(())
     }
 
-    /// The stream is gone: nothing is sent any more, numbers begin again.
+    /// Marks all results as unsent and restarts the numbering, for a new stream.
     pub(super) fn reset(&mut self) {
         self.sent = 0;
         self.front_seq = FIRST_SEQ;
@@ -127,14 +127,14 @@ impl ResultQueue {
         std::mem::take(&mut self.items)
     }
 
-    /// Drops up to `most` of those that wait and for which `which` holds, the oldest first.
+    /// Drops up to `limit` unsent results that match the predicate, oldest first.
     pub(super) fn shed(
         &mut self,
-        most: usize,
+        limit: usize,
         which: impl Fn(&CheckResult) -> bool,
         mut dropped: impl FnMut(CheckResult),
     ) -> usize {
-        let mut left = most;
+        let mut left = limit;
         let mut kept = VecDeque::with_capacity(self.items.len());
         for (at, result) in std::mem::take(&mut self.items).into_iter().enumerate() {
             if at >= self.sent && left > 0 && which(&result) {
@@ -145,6 +145,6 @@ impl ResultQueue {
             }
         }
         self.items = kept;
-        most - left
+        limit - left
     }
 }

@@ -1,4 +1,4 @@
-//! The agent's side of results: what goes at once, what waits, what goes over Backfill.
+//! Sends the agent's results: batching, flow control and backfill.
 
 use super::link::{BACKFILL_RETRY, Backfill, Link, Up};
 use super::reconnect::fraction_of;
@@ -33,7 +33,7 @@ impl AgentEnd {
     }
 
     pub(super) fn produced(&mut self, result: CheckResult, now: Time, out: &mut Vec<Effect>) {
-        // A run that ends after its monitor was unassigned is of no use to anybody.
+        // Discard the result if its monitor was unassigned during the check.
         let Some(assigned) = self.held.get(result.monitor) else {
             return;
         };
@@ -65,14 +65,14 @@ impl AgentEnd {
         self.flush(now, out);
     }
 
-    /// Sends what may be sent: whole batches always, the rest when something is urgent or the
-    /// wait is over; never more than the credits allow.
+    /// Sends results within the credit limit. A partial batch is sent only if it is urgent or its
+    /// deadline has passed.
     pub(super) fn flush(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Link::Up(up) = &mut self.link else {
             return;
         };
-        let all = up.urgent || up.flush_at.is_some_and(|at| at <= now);
-        if all && self.retained.has_gaps() {
+        let flush_all = up.urgent || up.flush_at.is_some_and(|at| at <= now);
+        if flush_all && self.retained.has_gaps() {
             let gaps = self.retained.send_gaps();
             out.extend(gaps.into_iter().map(|g| Effect::Send(AgentMessage::Gap(g))));
         }
@@ -80,7 +80,7 @@ impl AgentEnd {
         loop {
             let queue = &mut self.retained.live;
             let room = credits.saturating_sub(queue.in_flight()).min(BATCH_MAX);
-            if !all && queue.unsent() < BATCH_MAX {
+            if !flush_all && queue.unsent() < BATCH_MAX {
                 break;
             }
             let Some((first_seq, results)) = queue.send(room) else {
@@ -97,8 +97,8 @@ impl AgentEnd {
         if self.retained.live.unsent() == 0 && !self.retained.has_gaps() {
             up.urgent = false;
             up.flush_at = None;
-        } else if all {
-            // Credits have run out; the next ack sends on.
+        } else if flush_all {
+            // Out of credits. The next acknowledgment resumes sending.
             up.urgent = true;
             up.flush_at = None;
         }
@@ -131,31 +131,31 @@ impl AgentEnd {
         let Link::Up(up) = &mut self.link else {
             return;
         };
-        let most = self.retained.most_in_flight();
-        let old = &mut self.retained.old;
+        let max_in_flight = self.retained.most_in_flight();
+        let backlog = &mut self.retained.old;
         match up.backfill {
-            Backfill::Idle if !old.is_empty() => {}
+            Backfill::Idle if !backlog.is_empty() => {}
             Backfill::Failed { retry_at } if retry_at <= now => {}
-            Backfill::Open { .. } if old.is_empty() => {
+            Backfill::Open { .. } if backlog.is_empty() => {
                 up.backfill = Backfill::Idle;
                 out.push(Effect::CloseBackfill);
                 return;
             }
-            Backfill::Open { credits } => return send_back(old, credits.min(most), now, out),
+            Backfill::Open { credits } => return send_back(backlog, credits.min(max_in_flight), now, out),
             Backfill::Idle | Backfill::Failed { .. } => return,
         }
-        old.reset();
+        backlog.reset();
         let credits = up.credits;
         up.backfill = Backfill::Open { credits };
         out.push(Effect::OpenBackfill(up.session));
-        send_back(old, credits.min(most), now, out);
+        send_back(backlog, credits.min(max_in_flight), now, out);
     }
 }
 
-fn send_back(old: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Effect>) {
+fn send_back(backlog: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Effect>) {
     loop {
-        let room = credits.saturating_sub(old.in_flight()).min(BATCH_MAX);
-        let Some((first_seq, results)) = old.send(room) else {
+        let room = credits.saturating_sub(backlog.in_flight()).min(BATCH_MAX);
+        let Some((first_seq, results)) = backlog.send(room) else {
             return;
         };
         out.push(Effect::SendBackfill(Batch {

@@ -1,9 +1,9 @@
-//! Results that an agent keeps: until they are acked, and a while longer in case the coordinator
-//! comes back from an older backup.
+//! The agent's result buffer. Results are kept for a while after their acknowledgment, in case the
+//! coordinator is restored from a backup.
 //!
-//! Bounded by count and bytes. When the bound is reached, acked ones go first, then the oldest
-//! successes, then the oldest others; each unacked one that goes is told by a [`Gap`]. What is on
-//! its way is never dropped: credits bound it.
+//! The buffer is limited by count and bytes. On overflow it drops acknowledged results, then the
+//! oldest successes, then the oldest others. Dropped unacknowledged results are reported as a
+//! [`Gap`]. Results in flight are limited by credits and never dropped.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::result::{CheckResult, Observation, Run};
 use crate::session::messages::{Ack, Gap, GapReason, Waiting};
 use crate::time::Time;
 
-/// The bounds of what is retained.
+/// The limits of the result buffer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limits {
     /// Results, acked or not.
@@ -35,22 +35,22 @@ impl Limits {
 
 /// How long acked results are kept.
 pub const KEEP_ACKED: Duration = Duration::from_secs(5 * 60);
-/// Dropping looks at everything that waits, so it drops this part of the bound at once.
+/// Shedding scans the whole buffer, so it frees `1 / SHED_DIVISOR` of the limit each time.
 const SHED_PART: usize = 16;
 
-/// What is retained.
+/// Buffered results and unreported gaps.
 #[derive(Debug)]
 pub(super) struct Retained {
     limits: Limits,
-    /// Made in this session; sent by it.
+    /// Results from the current session, for the session stream.
     pub(super) live: ResultQueue,
-    /// Made before this session; sent by Backfill.
+    /// Results from before the current session, for the Backfill stream.
     pub(super) old: ResultQueue,
     acked: VecDeque<AckedResult>,
     bytes: usize,
     gaps: BTreeMap<(MonitorId, GapReason), Gap>,
-    /// Gaps on their way, with the number of the next result after them: once that is acked they
-    /// have arrived, since the stream keeps its order.
+    /// Gaps in flight, each with the sequence number of the next result. The stream is ordered, so
+    /// that result's acknowledgment also covers the gap.
     gaps_sent: Vec<(u64, Gap)>,
     dropped: u64,
 }
@@ -79,13 +79,13 @@ impl Retained {
         self.live.len() + self.old.len()
     }
 
-    /// How many results may be on their way in one stream: what is on its way cannot be dropped,
-    /// so both streams together must stay well below the bound.
+    /// The limit per stream. Results in flight cannot be dropped, so both streams together must
+    /// stay well below the buffer limit.
     pub(super) const fn most_in_flight(&self) -> usize {
         self.limits.count / 4
     }
 
-    /// What waits, for Hello.
+    /// The backlog statistics for Hello.
     pub(super) fn waiting(&self, now: Time) -> Waiting {
         let oldest = self.old.oldest().or_else(|| self.live.oldest());
         Waiting {
@@ -95,7 +95,7 @@ impl Retained {
         }
     }
 
-    /// Keeps a result: for the session where there is one, else for Backfill.
+    /// Queues a result for the session stream, or for Backfill if there is no session.
     pub(super) fn keep(&mut self, mut result: CheckResult, in_session: bool, now: Time) {
         // Backfilled results do not vote, so their traces would only shorten the buffer.
         result.trace = result.trace.filter(|_| in_session);
@@ -111,7 +111,7 @@ impl Retained {
         }
     }
 
-    /// Slots that passed without a run.
+    /// Records a gap, merging it with a pending one of the same monitor and reason.
     pub(super) fn note_gap(&mut self, gap: Gap) {
         let key = (gap.monitor, gap.why);
         match self.gaps.get_mut(&key) {
@@ -139,7 +139,7 @@ impl Retained {
         !self.gaps.is_empty()
     }
 
-    /// Live results are settled.
+    /// Applies an acknowledgment from the session stream.
     pub(super) fn ack_live(&mut self, ack: &Ack, now: Time) -> Result<(), NeverSent> {
         self.gaps_sent.retain(|(seq, _)| *seq > ack.seq);
         let (acked, bytes) = (&mut self.acked, &mut self.bytes);
@@ -149,7 +149,7 @@ impl Retained {
         Ok(())
     }
 
-    /// Results of a Backfill are settled.
+    /// Applies an acknowledgment from the Backfill stream.
     pub(super) fn ack_old(&mut self, ack: &Ack, now: Time) -> Result<(), NeverSent> {
         let (acked, bytes) = (&mut self.acked, &mut self.bytes);
         let settle = |result, refused| settle(acked, bytes, result, refused, now);
@@ -158,7 +158,7 @@ impl Retained {
         Ok(())
     }
 
-    /// The session broke: all that is not acked waits for Backfill.
+    /// Queues all unacknowledged results for Backfill.
     pub(super) fn disconnected(&mut self) {
         self.old.reset();
         for result in self.live.take_all() {
@@ -169,7 +169,7 @@ impl Retained {
         }
     }
 
-    /// The store's epoch is another: what was acked may be lost there, so it is sent again.
+    /// Requeues acknowledged results after an epoch change, because the store may have lost them.
     pub(super) fn resend_acked(&mut self) {
         let acked = std::mem::take(&mut self.acked);
         self.old
@@ -187,31 +187,31 @@ impl Retained {
         }
     }
 
-    fn is_over(&self, less: usize) -> bool {
+    fn is_over(&self, headroom_steps: usize) -> bool {
         let count = self.unacked() + self.acked.len();
-        count > self.limits.count - self.limits.count / SHED_PART * less
-            || self.bytes > self.limits.bytes - self.limits.bytes / SHED_PART * less
+        count > self.limits.count - self.limits.count / SHED_PART * headroom_steps
+            || self.bytes > self.limits.bytes - self.limits.bytes / SHED_PART * headroom_steps
     }
 
-    /// Drops what waits until there is room for a while: the oldest successes, then the others.
+    /// Drops unsent results until there is headroom: the oldest successes first, then the others.
     fn shed(&mut self) {
-        let some = (self.limits.count / SHED_PART).max(1);
+        let batch_size = (self.limits.count / SHED_PART).max(1);
         let success = |result: &CheckResult| result.outcome.kind() == OutcomeKind::Up;
         while self.is_over(1) {
-            let mut gone = Vec::new();
-            let mut left = some;
-            for pass in [true, false] {
+            let mut evicted = Vec::new();
+            let mut left = batch_size;
+            for drop_successes in [true, false] {
                 for queue in [&mut self.old, &mut self.live] {
-                    left -= queue.shed(left, |r| success(r) == pass, |r| gone.push(r));
+                    left -= queue.shed(left, |r| success(r) == drop_successes, |r| evicted.push(r));
                 }
-                if left < some {
+                if left < batch_size {
                     break;
                 }
             }
-            if gone.is_empty() {
+            if evicted.is_empty() {
                 break;
             }
-            for result in gone {
+            for result in evicted {
                 self.bytes -= weight(&result);
                 self.dropped += 1;
                 self.note_gap(lost(&result));
@@ -250,10 +250,10 @@ fn lost(result: &CheckResult) -> Gap {
     }
 }
 
-/// About what a result takes in memory.
+/// The approximate size of a result in memory, in bytes.
 fn weight(result: &CheckResult) -> usize {
     let reason = result.outcome.reason().map_or(0, |r| r.text.len());
-    let seen = result.observation.as_deref().map_or(0, |o| {
+    let observation = result.observation.as_deref().map_or(0, |o| {
         let texts = o.assertions.iter().chain(&o.redirects);
         size_of::<Observation>()
             + o.address.len()
@@ -266,5 +266,5 @@ fn weight(result: &CheckResult) -> usize {
         let certificate = trace.certificate.as_ref();
         size_of_val(trace) + certificate.map_or(0, |it| it.subject.len() + it.issuer.len())
     });
-    size_of::<CheckResult>() + reason + seen + name.map_or(0, str::len) + trace
+    size_of::<CheckResult>() + reason + observation + name.map_or(0, str::len) + trace
 }

@@ -1,5 +1,5 @@
-//! What an agent last knew of its monitors: enough to restore its votes after a restart of the
-//! coordinator, whatever happened to the results on the way.
+//! Tracks each monitor's latest outcome and streak. These vote summaries restore the agent's votes
+//! after a coordinator restart, even if results were lost.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ pub(super) enum Urgency {
     Steady,
 }
 
-/// The newest conclusive result and its run of like ones.
+/// The latest conclusive result, and its streak of failures or successes.
 #[derive(Debug)]
 struct Newest {
     outcome: CompactOutcome,
@@ -49,54 +49,54 @@ struct Newest {
 impl Summaries {
     /// Records a result.
     pub(super) fn note(&mut self, result: &CheckResult) -> Urgency {
-        let said = (
+        let outcome = (
             result.outcome.kind(),
             result.outcome.reason().map(|r| r.code),
         );
-        let known = self.known.entry(result.monitor).or_insert(Known {
+        let summary = self.known.entry(result.monitor).or_insert(Known {
             meaning: result.meaning,
             last: (OutcomeKind::Up, None),
             ups: 0,
             newest: None,
         });
-        if known.meaning != result.meaning {
-            known.meaning = result.meaning;
-            known.ups = 0;
-            known.newest = None;
+        if summary.meaning != result.meaning {
+            summary.meaning = result.meaning;
+            summary.ups = 0;
+            summary.newest = None;
         }
-        let changed = known.last != said;
-        known.last = said;
+        let changed = summary.last != outcome;
+        summary.last = outcome;
         if result.outcome.is_conclusive() {
-            known.count(result);
+            summary.count(result);
         }
-        known.ups = match result.outcome {
-            Outcome::Up => known.ups.saturating_add(1),
+        summary.ups = match result.outcome {
+            Outcome::Up => summary.ups.saturating_add(1),
             Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => 0,
         };
         match changed {
             true => Urgency::Changed,
-            false if known.is_steady() => Urgency::Steady,
+            false if summary.is_steady() => Urgency::Steady,
             false => Urgency::Repeated,
         }
     }
 
-    /// Monitors that are checked here no longer.
+    /// Removes monitors that are no longer assigned.
     pub(super) fn forget(&mut self, monitors: &[MonitorId]) {
         for monitor in monitors {
             self.known.remove(monitor);
         }
     }
 
-    /// What is known of `monitors`, or of all when there are none.
+    /// The summaries of `monitors`, or of all monitors if it is empty.
     pub(super) fn entries(&self, monitors: &[MonitorId], now: Time) -> Vec<SummaryEntry> {
         if monitors.is_empty() {
             let all = self.known.iter();
             return all
-                .filter_map(|(&id, known)| known.entry(id, now))
+                .filter_map(|(&id, summary)| summary.entry(id, now))
                 .collect();
         }
-        let asked = monitors.iter();
-        asked
+        let requested = monitors.iter();
+        requested
             .filter_map(|&id| self.known.get(&id)?.entry(id, now))
             .collect()
     }

@@ -1,4 +1,4 @@
-//! The agent's end of a session, steered input by input.
+//! Tests that drive the agent's session one input at a time.
 
 use super::*;
 use crate::outcome::Outcome;

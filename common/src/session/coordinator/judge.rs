@@ -1,5 +1,5 @@
-//! Which results can be used at all. Those that cannot are acked with a reason, or the agent
-//! would send them for ever.
+//! Validates incoming results. Rejected results are acknowledged with a reason, so that the agent
+//! does not resend them.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -10,25 +10,23 @@ use crate::session::clock::Offset;
 use crate::session::messages::{Batch, Refused, RefusedWhy};
 use crate::time::Time;
 
-/// How long results are kept; older ones come too late for everything.
+/// The retention of results. Older ones are rejected.
 pub const KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 3600);
-/// A session does not outlive a longer stall; what seems to have travelled longer has a wrong clock.
+/// The maximum transit time. No session survives a longer stall, so more indicates a wrong clock.
 const DELAY_MAX: Duration = Duration::from_secs(30);
 
-/// What results of one agent are judged by.
+/// The validator for one agent's results.
 #[derive(Clone, Debug)]
 pub struct Judge {
-    /// The agent.
     pub agent: AgentId,
-    /// What is assigned to it.
     pub assigned: HashSet<MonitorId>,
-    /// How far its clock is off.
+    /// The agent's clock offset.
     pub offset: Offset,
 }
 
 impl Judge {
-    /// The results of a batch that can be used, by our clock and under the agent's id; the others
-    /// are pushed on `refused`.
+    /// Returns the valid results with the agent's ID, and with start times on the coordinator's
+    /// clock. Appends the others to `refused`.
     pub fn usable(&self, batch: Batch, now: Time, refused: &mut Vec<Refused>) -> Vec<CheckResult> {
         self.usable_for(
             |monitor| self.assigned.contains(&monitor),
@@ -54,9 +52,10 @@ impl Judge {
             mut results,
             unreadable,
         } = batch;
-        // Batches that waited in a stalled connection come together: dated by their arrival, they would lose their order.
-        let delay = agent_clock.map(|theirs| now.since(self.offset.to_ours(theirs)));
-        let left = now - delay.unwrap_or_default().min(DELAY_MAX);
+        // After a stall, several batches arrive together. Using their arrival time would reorder
+        // the results.
+        let delay = agent_clock.map(|agent_time| now.since(self.offset.to_ours(agent_time)));
+        let sent_at = now - delay.unwrap_or_default().min(DELAY_MAX);
         let mut unreadable = unreadable.into_iter().peekable();
         let mut next = first_seq;
         let mut number = |refused: &mut Vec<Refused>| {
@@ -73,7 +72,7 @@ impl Judge {
         results.retain_mut(|result| {
             let seq = number(refused);
             result.agent = self.agent;
-            result.started = left - sent.since(result.started);
+            result.started = sent_at - sent.since(result.started);
             let why = if accepts(result.monitor) {
                 self.why_not(result, now)
             } else {

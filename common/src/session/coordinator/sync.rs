@@ -1,39 +1,39 @@
-//! How the agent comes to its assignment, and how a lost change heals.
+//! Sends snapshots and deltas to the agent, and resynchronizes after a lost change.
 
 use super::{CoordinatorEnd, Effect};
 use crate::session::assignment::{Assigned, Delta, Position, Snapshot};
 use crate::session::messages::CoordinatorMessage;
 
-/// Monitors in one message of a snapshot: with the largest bodies still far below the bound of a
-/// message.
+/// The number of monitors per snapshot message. Even with the largest bodies, this is far below the
+/// message size limit.
 pub const SNAPSHOT_PART: usize = 64;
 /// The most removals in one delta. They take 18 bytes each, and a message is limited to 4 MiB.
 pub(super) const REMOVES_MAX: usize = 50_000;
-/// Pulses in a row that show an older revision until it counts as lost: one may have crossed the
-/// delta on the road.
+/// The number of consecutive outdated keepalives after which a delta counts as lost. A single one
+/// may have crossed the delta in transit.
 const PULSES_BEHIND: u32 = 2;
 
-/// Where a snapshot is.
+/// The state of a snapshot transfer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Transfer {
-    /// The agent has what it needs.
+    /// No snapshot is pending.
     Done,
-    /// The fleet was asked for one.
+    /// Requested from the fleet owner.
     Wanted,
-    /// It was sent, and not acked.
+    /// Sent but not acknowledged.
     Sent,
 }
 
 impl CoordinatorEnd {
-    /// Whether the agent holds what we sent; what was lost heals here.
-    pub(super) fn compare(&mut self, have: Option<Position>, out: &mut Vec<Effect>) {
-        if have == Some(self.position) {
+    /// Requests a snapshot if the position that the agent reports shows a lost change.
+    pub(super) fn compare(&mut self, reported: Option<Position>, out: &mut Vec<Effect>) {
+        if reported == Some(self.position) {
             self.behind = 0;
             self.snapshot = Transfer::Done;
             return;
         }
-        let same_revision = have.is_some_and(|have| {
-            have.epoch == self.position.epoch && have.revision == self.position.revision
+        let same_revision = reported.is_some_and(|reported| {
+            reported.epoch == self.position.epoch && reported.revision == self.position.revision
         });
         self.behind += 1;
         let lost = self.behind >= PULSES_BEHIND;
@@ -54,7 +54,7 @@ impl CoordinatorEnd {
         let is_older = snapshot.position.epoch == self.position.epoch
             && snapshot.position.revision < self.position.revision;
         if is_older {
-            // A delta overtook it.
+            // A newer delta was sent while the snapshot was being fetched.
             out.push(Effect::WantSnapshot);
             return;
         }
@@ -83,7 +83,7 @@ impl CoordinatorEnd {
     pub(super) fn delta(&mut self, delta: Delta, out: &mut Vec<Effect>) {
         let same_epoch = delta.position.epoch == self.position.epoch;
         if same_epoch && delta.position.revision <= self.position.revision {
-            // A snapshot overtook it.
+            // A snapshot already included this delta.
             return;
         }
         let follows = same_epoch && delta.prev_revision == self.position.revision;

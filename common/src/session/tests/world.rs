@@ -1,4 +1,4 @@
-//! The fleet, the store and the wire around the two ends.
+//! Simulates the fleet owner, the store and the network for session tests.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

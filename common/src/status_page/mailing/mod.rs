@@ -78,7 +78,6 @@ pub struct Outage {
 /// The public part of a maintenance window.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Announcement {
-    /// The window's ID.
     pub id: SilenceId,
     /// The text of `--announce`. A window without one is not announced.
     pub text: String,
@@ -110,7 +109,6 @@ pub struct Job {
     pub number: u64,
     /// When the event happened. Only subscribers who confirmed earlier receive it.
     pub at: Time,
-    /// What it is about.
     pub event: Event,
 }
 

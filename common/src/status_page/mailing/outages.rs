@@ -25,7 +25,6 @@ pub struct EntryStatus {
 /// An outage that has lasted for the page's `notify_after`, and whose resolution is not announced yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TrackedOutage {
-    /// The outage.
     pub outage: Outage,
     /// False while it waits for other outages to share its email.
     pub is_announced: bool,

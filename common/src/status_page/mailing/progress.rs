@@ -25,9 +25,7 @@ pub struct Delivery {
 /// An email that the cursor has passed, but that is not sent yet.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Deferred {
-    /// The email.
     pub delivery: Delivery,
-    /// When it is attempted.
     pub retry: Retry,
 }
 

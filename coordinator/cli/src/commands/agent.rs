@@ -1,4 +1,4 @@
-//! `vigilmon agent …`
+//! `vigilmon agent`: lists, shows and revokes agents and their tokens.
 
 use std::collections::HashSet;
 
@@ -67,7 +67,7 @@ pub(crate) struct TokenId {
     id: String,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &AgentCommand,
     client: &Client,
@@ -207,16 +207,16 @@ fn state(agent: &v1::Agent) -> String {
     format::word(state.as_str_name(), "AGENT_STATE_")
 }
 
-/// Prints agents, with their ids where a name alone does not tell them apart.
+/// Prints agents, with an ID column if their names are not unique.
 fn print(agents: &[v1::Agent]) {
     let names: HashSet<&str> = agents.iter().map(|agent| agent.name.as_str()).collect();
     if names.len() == agents.len() {
         return output::table(HEAD, agents.iter().map(agent_row).collect());
     }
-    let shown = format::id_shown(agents.iter().map(|agent| agent.id.as_str()).collect());
+    let id_length = format::id_shown(agents.iter().map(|agent| agent.id.as_str()).collect());
     let with_id = |agent: &v1::Agent| {
         let [name, region, state, _, monitors] = agent_row(agent);
-        let id = agent.id.chars().take(shown).collect();
+        let id = agent.id.chars().take(id_length).collect();
         let since = format::minute_text(agent.since.as_ref());
         [id, name, region, state, since, monitors]
     };
@@ -249,7 +249,7 @@ fn agent_lines(agent: &v1::Agent) -> Vec<String> {
         format::field("Monitors", &agent.monitors.to_string()),
     ];
     for rejected in &agent.rejected {
-        // One that is gone, or an older coordinator, has no name.
+        // The name is empty if the monitor was removed or the coordinator is older.
         let monitor = match rejected.name.as_str() {
             "" => &rejected.monitor,
             name => name,
@@ -268,7 +268,7 @@ fn agent_lines(agent: &v1::Agent) -> Vec<String> {
     lines
 }
 
-/// How many monitors it cannot check; an older coordinator does not say more than it lists.
+/// The number of monitors that the agent cannot check. Older coordinators send only the list.
 fn rejected_total(agent: &v1::Agent) -> usize {
     let total = usize::try_from(agent.rejected_total).unwrap_or(usize::MAX);
     total.max(agent.rejected.len())
@@ -292,7 +292,7 @@ fn agent_json(agent: &v1::Agent) -> Value {
     })
 }
 
-/// How a token stands by the clock of this machine.
+/// The token's state according to the local clock.
 fn token_state(token: &v1::AgentToken) -> &'static str {
     let (revoked, expires) = (token.revoke_time.as_ref(), token.expire_time.as_ref());
     format::token_state(revoked, expires, format::now())
@@ -300,9 +300,9 @@ fn token_state(token: &v1::AgentToken) -> &'static str {
 
 /// Prints tokens, with a column of agent names if any token is bound to one.
 fn print_tokens(tokens: &[v1::AgentToken]) {
-    let head = ["ID", "REGION…", "STATE", "EXPIRES", "LABEL…"];
+    let headers = ["ID", "REGION…", "STATE", "EXPIRES", "LABEL…"];
     if tokens.iter().all(|token| token.agent_name.is_empty()) {
-        return output::table(head, tokens.iter().map(token_row).collect());
+        return output::table(headers, tokens.iter().map(token_row).collect());
     }
     let with_agent = |token: &v1::AgentToken| {
         let [id, region, state, expires, label] = token_row(token);
@@ -312,7 +312,7 @@ fn print_tokens(tokens: &[v1::AgentToken]) {
         };
         [id, region, agent.to_owned(), state, expires, label]
     };
-    let [id, region, state, expires, label] = head;
+    let [id, region, state, expires, label] = headers;
     output::table(
         [id, region, "AGENT…", state, expires, label],
         tokens.iter().map(with_agent).collect(),
@@ -358,9 +358,9 @@ mod tests {
             faults: vec![fault],
             ..Default::default()
         };
-        let shown = agent_json(&agent);
+        let id_length = agent_json(&agent);
         let said = json!([{ "code": "agent_clock", "text": "the clock is 4s off" }]);
-        assert_eq!(shown["faults"], said);
+        assert_eq!(id_length["faults"], said);
         assert_eq!(agent_json(&v1::Agent::default())["faults"], json!([]));
     }
 

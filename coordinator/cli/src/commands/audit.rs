@@ -1,4 +1,4 @@
-//! `vigilmon audit`
+//! `vigilmon audit`: prints the audit log.
 
 use clap::Args;
 use jiff::tz::TimeZone;
@@ -14,7 +14,7 @@ use crate::pages;
 
 /// How many entries are shown without `--since`.
 const SHOWN: usize = 50;
-/// Most entries that are read.
+/// The maximum number of entries with `--since`.
 const MAX: usize = 10_000;
 
 /// Which part of the audit log.
@@ -26,17 +26,17 @@ pub(crate) struct AuditArgs {
     since: Option<Moment>,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let wanted = if args.since.is_some() { MAX } else { SHOWN };
+    let limit = if args.since.is_some() { MAX } else { SHOWN };
     let since = args
         .since
         .map(|since| vigilmon_proto::convert::timestamp(since.time(&TimeZone::UTC)));
-    let part = pages::up_to(wanted, String::new(), async |wanted, page_token| {
+    let part = pages::up_to(limit, String::new(), async |limit, page_token| {
         let request = v1::ListAuditEntriesRequest {
             project: client.project.clone(),
             since,
-            page_size: pages::size(wanted),
+            page_size: pages::size(limit),
             page_token,
         };
         let page = client
@@ -47,7 +47,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
         Ok((page.entries, page.next_page_token))
     })
     .await?;
-    let (is_cut, entries) = (part.is_cut(), part.items);
+    let (is_truncated, entries) = (part.is_cut(), part.items);
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &entries.iter().map(to_json).collect::<Value>());
@@ -57,18 +57,18 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
             entries.iter().map(row).collect(),
         ),
     }
-    if is_cut {
-        let how = match args.since {
+    if is_truncated {
+        let hint = match args.since {
             Some(_) => "use a shorter --since period",
             None => "use --since 24h to show the last day",
         };
-        output::note(&format!("showing only the newest {wanted} entries; {how}"));
+        output::note(&format!("showing only the newest {limit} entries; {hint}"));
     }
     Ok(exit::DONE)
 }
 
 fn row(entry: &v1::AuditEntry) -> [String; 5] {
-    let what = match entry.name.as_str() {
+    let object = match entry.name.as_str() {
         "" => entry.object.clone(),
         name => name.to_owned(),
     };
@@ -76,7 +76,7 @@ fn row(entry: &v1::AuditEntry) -> [String; 5] {
         format::minute_text(entry.time.as_ref()),
         entry.actor.clone(),
         entry.action.clone(),
-        what,
+        object,
         entry.detail.clone(),
     ]
 }

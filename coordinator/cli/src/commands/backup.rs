@@ -1,4 +1,4 @@
-//! `vigilmon backup`
+//! `vigilmon backup`: streams a backup to a file or to standard output.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -13,11 +13,11 @@ use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 use crate::whole_file::WholeFile;
 
-/// What `-` stands for.
+/// The file name that selects standard output.
 const STDOUT: &str = "-";
 /// A backup is readable by its owner alone.
 const MODE: u32 = 0o600;
-/// What is said beside every backup.
+/// Printed after every backup.
 const KEYS: &str =
     "the backup contains no keys; store DATA/secret.key, ca.pem and ca.key separately";
 
@@ -29,10 +29,10 @@ pub(crate) struct BackupArgs {
     file: PathBuf,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let answer = client.admin().backup(v1::BackupRequest {}).await?;
-    let mut chunks = answer.into_inner();
+    let response = client.admin().backup(v1::BackupRequest {}).await?;
+    let mut chunks = response.into_inner();
     if args.file == Path::new(STDOUT) {
         let mut out = io::stdout().lock();
         while let Some(chunk) = chunks.message().await? {

@@ -1,4 +1,4 @@
-//! `vigilmon channel …`
+//! `vigilmon channel`: manages and tests notification channels.
 
 use std::collections::BTreeMap;
 
@@ -80,7 +80,7 @@ fn type_flags() -> impl Iterator<Item = String> {
     names.map(|name| name.replace('_', "-"))
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &ChannelCommand,
     client: &Client,
@@ -109,9 +109,9 @@ pub(crate) async fn run(
             match format {
                 Format::Json | Format::Yaml => output::data(format, &to_json(&channel)),
                 Format::Table => {
-                    let reached = reach::of(&channel, client).await?;
-                    let reached = output::with_selected_project(&reached);
-                    output::lines(&lines(&channel, &reached));
+                    let usage = reach::of(&channel, client).await?;
+                    let usage = output::with_selected_project(&usage);
+                    output::lines(&lines(&channel, &usage));
                 }
             }
             Ok(exit::DONE)
@@ -162,14 +162,14 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
         project: client.project.clone(),
         r#ref: name.to_owned(),
     };
-    let answer = client.channels().test(request).await?.into_inner();
-    if !answer.delivered {
+    let response = client.channels().test(request).await?.into_inner();
+    if !response.delivered {
         // The detail of a connection failure or an exceeded email limit ends with its remedy.
-        let (cause, hint) = match answer.detail.split_once("; ") {
+        let (cause, hint) = match response.detail.split_once("; ") {
             Some((cause, remedy)) if cause.starts_with("cannot connect") => (cause, remedy),
             Some((cause, remedy)) if remedy.starts_with("wait until") => (cause, remedy),
             _ => (
-                answer.detail.as_str(),
+                response.detail.as_str(),
                 "test notifications are not retried; to change a setting, use \
                  `vigilmon channel edit`",
             ),
@@ -177,17 +177,17 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
         let message = format!("the test notification to {name} failed: {cause}");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
-    let value = json!({ "delivered": true, "detail": answer.detail, "key": answer.key });
+    let value = json!({ "delivered": true, "detail": response.detail, "key": response.key });
     Ok(done(
         format,
-        &format!("test notification delivered: {}", answer.detail),
+        &format!("test notification delivered: {}", response.detail),
         &value,
     ))
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    // The first release took a secret for any kind of channel, and webhooks alone used it. clap asks for --webhook only
-    // where no other kind is given.
+    // The first release accepted `--secret` for every channel type, although only webhooks use it.
+    // clap requires `--webhook` only if no other type is specified.
     let parsed = match args.flags.has("webhook") {
         true => args.flags.read(Default::default(), EmptyText::Kept),
         false => args
@@ -203,18 +203,18 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         project: client.project.clone(),
         channel: Some(channel),
     };
-    let made = client
+    let created = client
         .channels()
         .create_channel(request)
         .await?
         .into_inner();
-    let fresh = match &made.kind {
+    let generated_secret = match &created.kind {
         Some(v1::channel::Kind::Webhook(hook)) if !args.flags.has("secret") => hook.secret.clone(),
         _ => String::new(),
     };
-    let reached = reach::of(&made, client).await?;
-    print_saved("added", &made, &fresh, format);
-    output::note(&reached);
+    let usage = reach::of(&created, client).await?;
+    print_saved("added", &created, &generated_secret, format);
+    output::note(&usage);
     args.flags.warn_of_empty_values();
     if args.flags.has("secret") && !args.flags.has("webhook") {
         output::note("warning: ignored --secret, which applies only to --webhook");
@@ -272,7 +272,7 @@ fn settings(channel: &v1::Channel) -> BTreeMap<&String, &String> {
 fn state(channel: &v1::Channel) -> String {
     match channel.disabled.as_str() {
         "" => "enabled".to_owned(),
-        why => format!("disabled: {why}"),
+        reason => format!("disabled: {reason}"),
     }
 }
 
@@ -289,7 +289,7 @@ fn row(channel: &v1::Channel) -> [String; 5] {
     ]
 }
 
-fn lines(channel: &v1::Channel, reached: &str) -> Vec<String> {
+fn lines(channel: &v1::Channel, usage: &str) -> Vec<String> {
     let mut lines = vec![
         format!("{} ({})", channel.name, channel.id),
         format::field("Type", kind(channel)),
@@ -307,7 +307,7 @@ fn lines(channel: &v1::Channel, reached: &str) -> Vec<String> {
     if !channel.time_zone.is_empty() {
         lines.push(format::field("Time zone", &channel.time_zone));
     }
-    let words = reached.split_whitespace().map(str::to_owned);
+    let words = usage.split_whitespace().map(str::to_owned);
     lines.extend(format::filled("Routing", words, " "));
     lines
 }

@@ -19,13 +19,13 @@ use crate::failure::{Failure, exit};
 use crate::flags::labels;
 use crate::output::{self, Format};
 
-/// What stands for no difference; scripts rely on it.
+/// The output for an empty plan. Scripts rely on it.
 const NO_CHANGES: &str = "no changes";
-/// What stands for standard output.
+/// The file name that selects standard output.
 const STDOUT: &str = "-";
-/// What a request has beside the configuration, in bytes, at most.
+/// The maximum size of a request without its configuration, in bytes.
 const ENVELOPE: usize = 16 * 1024;
-/// Most changes of one object that its line names.
+/// The maximum number of changes or names listed on one line.
 const NAMED_MAX: usize = 8;
 
 /// Which files.
@@ -112,7 +112,7 @@ impl PruneFlags {
     }
 }
 
-/// `apply`; the exit code.
+/// Runs `apply` and returns the exit code.
 pub(crate) async fn apply(
     args: &ApplyArgs,
     context: &ContextFlags,
@@ -120,18 +120,18 @@ pub(crate) async fn apply(
 ) -> Result<u8, Failure> {
     let prune = args.prune.wire()?;
     let read = configuration::read_to_apply(&args.files.files, prune.is_some())?;
-    let (client, plan, wanted) = plan(read, prune.clone(), context).await?;
+    let (client, plan, desired) = plan(read, prune.clone(), context).await?;
     if args.dry_run || plan.steps.is_empty() {
         tell(&Told::planned(&plan), format);
         return Ok(exit::DONE);
     }
-    let done = carry_out(&client, wanted, prune, plan.etag).await?;
-    tell(&Told::applied(&done), format);
-    hint_urls(&done);
+    let applied = carry_out(&client, desired, prune, plan.etag).await?;
+    tell(&Told::applied(&applied), format);
+    hint_urls(&applied);
     Ok(exit::DONE)
 }
 
-/// `diff`; the exit code.
+/// Runs `diff` and returns the exit code.
 pub(crate) async fn diff(
     args: &DiffArgs,
     context: &ContextFlags,
@@ -145,7 +145,7 @@ pub(crate) async fn diff(
     Ok(if differs { exit::FAILED } else { exit::DONE })
 }
 
-/// `export`; the exit code.
+/// Runs `export` and returns the exit code.
 pub(crate) async fn export(
     args: &ExportArgs,
     context: &ContextFlags,
@@ -161,25 +161,25 @@ pub(crate) async fn export(
         show_secrets: args.show_secrets,
     };
     let mut parts = client.configuration().export(request).await?.into_inner();
-    let mut whole = v1::Configuration::default();
+    let mut config = v1::Configuration::default();
     while let Some(part) = parts.next().await {
         let part = part?;
-        whole.regions.extend(part.regions);
-        whole.channels.extend(part.channels);
-        whole.routes.extend(part.routes);
-        whole.monitors.extend(part.monitors);
-        whole.heartbeats.extend(part.heartbeats);
-        whole.status_pages.extend(part.status_pages);
-        whole.silences.extend(part.silences);
-        whole.maintenance.extend(part.maintenance);
-        whole.omitted.extend(part.omitted);
-        whole.redacted |= part.redacted;
+        config.regions.extend(part.regions);
+        config.channels.extend(part.channels);
+        config.routes.extend(part.routes);
+        config.monitors.extend(part.monitors);
+        config.heartbeats.extend(part.heartbeats);
+        config.status_pages.extend(part.status_pages);
+        config.silences.extend(part.silences);
+        config.maintenance.extend(part.maintenance);
+        config.omitted.extend(part.omitted);
+        config.redacted |= part.redacted;
     }
-    let document = configuration::document(&whole);
+    let document = configuration::document(&config);
     let text = match format {
         Format::Json => serde_json::to_string_pretty(&document).map_err(|e| e.to_string()),
         Format::Table | Format::Yaml => {
-            let comments = whole.omitted.iter().map(|one| format!("# Omitted {one}\n"));
+            let comments = config.omitted.iter().map(|one| format!("# Omitted {one}\n"));
             let yaml = serde_saphyr::to_string(&document).map_err(|e| e.to_string());
             yaml.map(|yaml| comments.chain([yaml]).collect::<String>())
         }
@@ -188,20 +188,20 @@ pub(crate) async fn export(
     match file {
         Some(path) => {
             configuration::write(path, text.trim_end(), args.force, args.show_secrets)?;
-            output::note(&format!("wrote {}: {}", path.display(), contents(&whole)));
+            output::note(&format!("wrote {}: {}", path.display(), contents(&config)));
         }
         None => output::lines(&[text.trim_end()]),
     }
-    for omitted in &whole.omitted {
+    for omitted in &config.omitted {
         output::note(&format!("note: omitted {omitted}"));
     }
-    if whole.redacted {
+    if config.redacted {
         output::note(
             "note: secrets and URL query values are redacted; to apply this to another \
              coordinator, use `vigilmon export --show-secrets`",
         );
     }
-    if whole
+    if config
         .status_pages
         .iter()
         .any(|page| !page.password().is_empty())
@@ -211,28 +211,28 @@ pub(crate) async fn export(
              coordinator, replace each `password: keep` with the password",
         );
     }
-    if args.show_secrets && !whole.heartbeats.is_empty() {
+    if args.show_secrets && !config.heartbeats.is_empty() {
         output::note("note: ping URLs are not exported; another coordinator generates new ones");
     }
     Ok(exit::DONE)
 }
 
-/// How much of what a configuration has.
-fn contents(whole: &v1::Configuration) -> String {
+/// Lists the number of objects of each type.
+fn contents(config: &v1::Configuration) -> String {
     let counts = [
-        (whole.channels.len(), "channel"),
-        (whole.routes.len(), "route"),
-        (whole.monitors.len(), "monitor"),
-        (whole.heartbeats.len(), "heartbeat"),
-        (whole.status_pages.len(), "status page"),
-        (whole.silences.len(), "silence"),
-        (whole.maintenance.len(), "maintenance window"),
+        (config.channels.len(), "channel"),
+        (config.routes.len(), "route"),
+        (config.monitors.len(), "monitor"),
+        (config.heartbeats.len(), "heartbeat"),
+        (config.status_pages.len(), "status page"),
+        (config.silences.len(), "silence"),
+        (config.maintenance.len(), "maintenance window"),
     ];
-    let counts = counts.map(|(count, what)| counted(count, what));
+    let counts = counts.map(|(count, noun)| counted(count, noun));
     counts.join(", ")
 }
 
-/// `schema`; the exit code.
+/// Runs `schema` and returns the exit code.
 pub(crate) fn schema() -> u8 {
     output::data(Format::Json, &configuration::schema());
     exit::DONE
@@ -240,18 +240,18 @@ pub(crate) fn schema() -> u8 {
 
 /// Applies files to a coordinator that this process runs.
 pub(crate) async fn apply_at_start(read: Read, client: &Client) -> Result<Vec<String>, Failure> {
-    let (plan, wanted) = planned(read, None, client).await?;
+    let (plan, desired) = planned(read, None, client).await?;
     if plan.steps.is_empty() {
         return Ok(Told::planned(&plan).lines());
     }
-    let done = carry_out(client, wanted, None, plan.etag).await?;
-    hint_urls(&done);
-    let told = Told::applied(&done);
-    told.warn();
-    Ok(told.lines())
+    let applied = carry_out(client, desired, None, plan.etag).await?;
+    hint_urls(&applied);
+    let report = Told::applied(&applied);
+    report.warn();
+    Ok(report.lines())
 }
 
-/// All that is wrong with files, as a failure.
+/// Combines all validation errors into one failure.
 pub(crate) fn refused(problems: &Problems) -> Failure {
     let lines = problems.lines();
     let hint = match lines.len() {
@@ -266,7 +266,7 @@ pub(crate) fn refused(problems: &Problems) -> Failure {
     }
 }
 
-/// Asks for the plan. Where no coordinator answers, what the files alone show is said.
+/// Connects and requests a plan. Local validation errors take precedence over connection errors.
 async fn plan(
     read: Read,
     prune: Option<v1::Prune>,
@@ -280,8 +280,8 @@ async fn plan(
         Err(_) if !read.problems.is_empty() => Err(refused(&read.problems)),
         Err(failure) => Err(failure),
         Ok(client) => {
-            let (plan, wanted) = planned(read, prune, &client).await?;
-            Ok((client, plan, wanted))
+            let (plan, desired) = planned(read, prune, &client).await?;
+            Ok((client, plan, desired))
         }
     }
 }
@@ -297,8 +297,8 @@ async fn planned(
             "the configuration is too large ({} MiB)",
             bytes.div_ceil(1024 * 1024)
         );
-        let most = CONFIGURATION_MAX / 1024 / 1024;
-        let hint = format!("keep it below {most} MiB, or apply it in several parts");
+        let limit_mib = CONFIGURATION_MAX / 1024 / 1024;
+        let hint = format!("keep it below {limit_mib} MiB, or apply it in several parts");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
     let request = v1::PlanRequest {
@@ -306,9 +306,9 @@ async fn planned(
         configuration: Some(read.wanted.clone()),
         prune,
     };
-    let answer = client.configuration().plan(request).await;
-    let mut plan = match answer {
-        Ok(answer) => answer.into_inner(),
+    let response = client.configuration().plan(request).await;
+    let mut plan = match response {
+        Ok(response) => response.into_inner(),
         Err(_) if !read.problems.is_empty() => return Err(refused(&read.problems)),
         Err(status) => return Err(status.into()),
     };
@@ -323,18 +323,18 @@ async fn planned(
 
 async fn carry_out(
     client: &Client,
-    wanted: v1::Configuration,
+    desired: v1::Configuration,
     prune: Option<v1::Prune>,
     etag: String,
 ) -> Result<v1::ApplyResponse, Failure> {
     let request = v1::ApplyRequest {
         project: client.project.clone(),
-        configuration: Some(wanted),
+        configuration: Some(desired),
         prune,
         etag,
     };
-    let answer = client.configuration().apply(request).await;
-    answer.map(tonic::Response::into_inner).map_err(|status| {
+    let response = client.configuration().apply(request).await;
+    response.map(tonic::Response::into_inner).map_err(|status| {
         let conflict = status.code() == tonic::Code::Aborted;
         let mut failure = Failure::from(status);
         if conflict {
@@ -346,7 +346,7 @@ async fn carry_out(
     })
 }
 
-/// What was planned or done.
+/// The planned or applied changes, for output.
 struct Told<'a> {
     steps: &'a [v1::ConfigStep],
     unchanged: u32,
@@ -368,13 +368,13 @@ impl<'a> Told<'a> {
         }
     }
 
-    fn applied(done: &'a v1::ApplyResponse) -> Self {
+    fn applied(applied: &'a v1::ApplyResponse) -> Self {
         Self {
-            steps: &done.steps,
-            unchanged: done.unchanged,
-            secrets: &done.secrets,
-            unheard: done.unheard.as_ref(),
-            notes: &done.notes,
+            steps: &applied.steps,
+            unchanged: applied.unchanged,
+            secrets: &applied.secrets,
+            unheard: applied.unheard.as_ref(),
+            notes: &applied.notes,
             applied: true,
         }
     }
@@ -389,8 +389,8 @@ impl<'a> Told<'a> {
             return vec![NO_CHANGES.to_owned()];
         }
         let mut lines: Vec<String> = self.steps.iter().map(line).collect();
-        for made in self.secrets {
-            let (channel, secret) = (&made.channel, &made.secret);
+        for generated in self.secrets {
+            let (channel, secret) = (&generated.channel, &generated.secret);
             lines.push(format!("secret for {channel} (shown only once): {secret}"));
         }
         lines.push(format!(
@@ -408,7 +408,7 @@ impl<'a> Told<'a> {
         let secrets = self
             .secrets
             .iter()
-            .map(|made| (made.channel.clone(), json!(made.secret)));
+            .map(|generated| (generated.channel.clone(), json!(generated.secret)));
         json!({
             "applied": self.applied,
             "steps": self.steps.iter().map(step_json).collect::<Value>(),
@@ -421,7 +421,7 @@ impl<'a> Told<'a> {
         })
     }
 
-    /// Says on stderr of whose failures nobody hears any more, and each advice once.
+    /// Prints notes, newly unrouted monitors and deduplicated warnings to stderr.
     fn warn(&self) {
         let is = if self.applied { "is" } else { "would be" };
         print_notes(self.notes);
@@ -471,7 +471,7 @@ fn print_notes(notes: &[String]) {
 
 /// Prints changes in the format of `apply`, or of `diff` if they were not `applied`.
 pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: bool, format: Format) {
-    let told = Told {
+    let report = Told {
         steps,
         unchanged,
         secrets: &[],
@@ -479,22 +479,22 @@ pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: boo
         notes: &[],
         applied,
     };
-    tell(&told, format);
+    tell(&report, format);
 }
 
-fn tell(told: &Told<'_>, format: Format) {
+fn tell(report: &Told<'_>, format: Format) {
     match format {
-        Format::Table => output::lines(&told.lines()),
-        Format::Json | Format::Yaml => output::data(format, &told.json()),
+        Format::Table => output::lines(&report.lines()),
+        Format::Json | Format::Yaml => output::data(format, &report.json()),
     }
-    told.warn();
+    report.warn();
 }
 
-/// A new heartbeat waits for a job that knows its URL, which is a secret that no plan shows; a new status page for
-/// readers.
-fn hint_urls(done: &v1::ApplyResponse) {
+/// Prints how to get the URLs of new heartbeats and status pages. Plans never contain ping URLs,
+/// which are secrets.
+fn hint_urls(applied: &v1::ApplyResponse) {
     let has_new = |object: &str| {
-        let mut steps = done.steps.iter();
+        let mut steps = applied.steps.iter();
         steps.any(|step| step.object == object && step.action() == v1::ConfigAction::Create)
     };
     if has_new("heartbeat") {
@@ -528,7 +528,7 @@ fn line(step: &v1::ConfigStep) -> String {
     format!("{head}: {}", changes.join(", "))
 }
 
-/// A change in words; a line break would begin another object's line.
+/// Formats a change on one line, because the output has one line per object.
 fn change(change: &v1::ConfigChange) -> String {
     let shown = |text: &str| match text {
         "" => "none".to_owned(),

@@ -1,4 +1,4 @@
-//! `vigilmon coordinator …`
+//! `vigilmon coordinator`: lists the coordinators and their roles.
 
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -15,17 +15,17 @@ pub(crate) enum CoordinatorCommand {
     List,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     CoordinatorCommand::List: &CoordinatorCommand,
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let answer = client
+    let response = client
         .fleet()
         .list_coordinators(v1::ListCoordinatorsRequest {})
         .await?;
-    let all = answer.into_inner().coordinators;
+    let all = response.into_inner().coordinators;
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &all.iter().map(to_json).collect::<Value>())
@@ -38,32 +38,32 @@ pub(crate) async fn run(
     Ok(exit::DONE)
 }
 
-fn role(one: &v1::Coordinator) -> String {
-    format::word(one.role().as_str_name(), "COORDINATOR_ROLE_")
+fn role(coordinator: &v1::Coordinator) -> String {
+    format::word(coordinator.role().as_str_name(), "COORDINATOR_ROLE_")
 }
 
-fn row(one: &v1::Coordinator) -> [String; 5] {
-    let (role, since) = match one.gone {
-        true => ("offline".to_owned(), one.last_seen),
-        false => (role(one), one.since),
+fn row(coordinator: &v1::Coordinator) -> [String; 5] {
+    let (role, since) = match coordinator.gone {
+        true => ("offline".to_owned(), coordinator.last_seen),
+        false => (role(coordinator), coordinator.since),
     };
     [
-        one.name.clone(),
-        one.address.clone(),
-        one.version.clone(),
+        coordinator.name.clone(),
+        coordinator.address.clone(),
+        coordinator.version.clone(),
         role,
         format::minute_text(since.as_ref()),
     ]
 }
 
-fn to_json(one: &v1::Coordinator) -> Value {
+fn to_json(coordinator: &v1::Coordinator) -> Value {
     json!({
-        "name": one.name,
-        "address": one.address,
-        "version": one.version,
-        "role": role(one),
-        "since": format::time_json(one.since.as_ref()),
-        "last_seen": format::time_json(one.last_seen.as_ref()),
-        "gone": one.gone,
+        "name": coordinator.name,
+        "address": coordinator.address,
+        "version": coordinator.version,
+        "role": role(coordinator),
+        "since": format::time_json(coordinator.since.as_ref()),
+        "last_seen": format::time_json(coordinator.last_seen.as_ref()),
+        "gone": coordinator.gone,
     })
 }

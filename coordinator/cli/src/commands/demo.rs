@@ -1,4 +1,4 @@
-//! `vigilmon demo …`
+//! `vigilmon demo`: breaks and fixes the demo site.
 
 use clap::Subcommand;
 use serde_json::json;
@@ -28,14 +28,14 @@ pub(crate) enum DemoCommand {
     },
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &DemoCommand,
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
     let named = |region: &Option<String>| region.clone().unwrap_or_default();
-    let answer = match command {
+    let response = match command {
         DemoCommand::Break { region } => {
             let region = named(region);
             client.demo().r#break(v1::BreakDemoRequest { region }).await
@@ -45,7 +45,7 @@ pub(crate) async fn run(
             client.demo().mend(v1::MendDemoRequest { region }).await
         }
     };
-    let site = match answer {
+    let site = match response {
         Ok(site) => site.into_inner(),
         Err(status) if status.code() == Code::Unimplemented => {
             return Err(Failure::new(

@@ -6,7 +6,7 @@ use vigilmon_proto::v1;
 
 use crate::{format, output};
 
-/// Most dependents that text output lists by name.
+/// The maximum number of dependents that text output lists by name.
 const NAMES_MAX: usize = 20;
 
 /// The lines for the parents and dependents of a monitor or heartbeat.

@@ -1,4 +1,5 @@
-//! `vigilmon doctor`: what is wrong, from the connection to the coordinator's disk.
+//! `vigilmon doctor`: checks the connection, version and clock, and prints the coordinator's
+//! diagnostics.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// More than this between the two clocks is worth a look.
+/// A larger clock skew causes a warning.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
 
 struct Line {
@@ -72,10 +73,10 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied>
             return Ok(());
         }
     };
-    let asked_at = format::now();
-    let answer = client.admin().diagnose(v1::DiagnoseRequest {}).await;
-    let answer = match answer {
-        Ok(answer) => answer.into_inner(),
+    let sent_at = format::now();
+    let response = client.admin().diagnose(v1::DiagnoseRequest {}).await;
+    let response = match response {
+        Ok(response) => response.into_inner(),
         Err(status) => {
             // A role that is too low exits with 1, which scripts may rely on.
             let is_denied = status.code() == tonic::Code::PermissionDenied
@@ -84,23 +85,23 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied>
             return if is_denied { Err(Denied) } else { Ok(()) };
         }
     };
-    let answered_at = format::now();
+    let received_at = format::now();
     let text = format!("{} (TLS, admin token)", context.endpoint);
     lines.push(Line::new("connection", "ok", text, ""));
-    lines.push(versions(&answer.version));
-    if let Some(theirs) = format::time(answer.time.as_ref()) {
-        lines.push(clocks(theirs, asked_at, answered_at));
+    lines.push(versions(&response.version));
+    if let Some(remote) = format::time(response.time.as_ref()) {
+        lines.push(clocks(remote, sent_at, received_at));
     }
-    lines.extend(answer.findings.into_iter().map(found));
+    lines.extend(response.findings.into_iter().map(found));
     Ok(())
 }
 
-fn versions(theirs: &str) -> Line {
-    let ours = env!("CARGO_PKG_VERSION");
-    if theirs == ours {
-        return Line::new("version", "ok", ours, "");
+fn versions(remote: &str) -> Line {
+    let local = env!("CARGO_PKG_VERSION");
+    if remote == local {
+        return Line::new("version", "ok", local, "");
     }
-    let text = format!("the coordinator is version {theirs}, but the CLI is version {ours}");
+    let text = format!("the coordinator is version {remote}, but the CLI is version {local}");
     Line::new(
         "version",
         "warn",
@@ -109,18 +110,18 @@ fn versions(theirs: &str) -> Line {
     )
 }
 
-/// How far the clocks are apart at least: the answer was on its way for a while.
-fn clocks(theirs: Time, asked_at: Time, answered_at: Time) -> Line {
-    let apart = match (theirs < asked_at, theirs > answered_at) {
-        (true, _) => asked_at.since(theirs),
-        (_, true) => theirs.since(answered_at),
+/// Reports the minimum clock skew, allowing for the round-trip time.
+fn clocks(remote: Time, sent_at: Time, received_at: Time) -> Line {
+    let skew = match (remote < sent_at, remote > received_at) {
+        (true, _) => sent_at.since(remote),
+        (_, true) => remote.since(received_at),
         _ => Duration::ZERO,
     };
     let text = format!(
         "differs from the coordinator's clock by {}",
-        format::lasting(apart)
+        format::lasting(skew)
     );
-    if apart <= CLOCK_SLACK {
+    if skew <= CLOCK_SLACK {
         return Line::new("clock", "ok", text, "");
     }
     let remedy = "synchronize both clocks with NTP; displayed times come from the coordinator, \
@@ -138,14 +139,14 @@ fn found(finding: v1::Finding) -> Line {
 }
 
 fn said(line: &Line) -> Vec<String> {
-    let mut said = format::wrapped(
+    let mut lines = format::wrapped(
         &format!("{:<4}  {:<10}  ", line.level, line.check),
         &line.text,
     );
     if !line.remedy.is_empty() {
-        said.extend(format::wrapped(&format!("{:16}→ ", ""), &line.remedy));
+        lines.extend(format::wrapped(&format!("{:16}→ ", ""), &line.remedy));
     }
-    said
+    lines
 }
 
 fn to_json(line: &Line) -> Value {
@@ -185,7 +186,7 @@ mod tests {
     #[test]
     fn only_what_the_way_cannot_explain_is_held_against_a_clock() {
         let at = Time::from_secs;
-        let level = |theirs, asked, answered| clocks(at(theirs), at(asked), at(answered)).level;
+        let level = |remote, asked, answered| clocks(at(remote), at(asked), at(answered)).level;
         assert_eq!(level(105, 100, 110), "ok");
         assert_eq!(level(94, 100, 101), "warn");
         assert_eq!(level(130, 100, 101), "warn");

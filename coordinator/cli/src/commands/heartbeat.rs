@@ -1,4 +1,4 @@
-//! `vigilmon heartbeat …`
+//! `vigilmon heartbeat`: manages heartbeats.
 
 use std::time::Duration;
 
@@ -165,7 +165,7 @@ pub(crate) struct KeyArgs {
 }
 
 impl HeartbeatCommand {
-    /// The heartbeat that it names.
+    /// The name or ID of the existing heartbeat that the command targets.
     fn named(&self) -> Option<&str> {
         match self {
             Self::Add(_) | Self::List(_) | Self::Key(_) => None,
@@ -181,7 +181,7 @@ impl HeartbeatCommand {
     }
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &HeartbeatCommand,
     client: &Client,
@@ -191,7 +191,7 @@ pub(crate) async fn run(
         Err(failure) if failure.code == exit::NOT_FOUND => failure,
         done => return done,
     };
-    // Both share their names: who asks for the one may mean the other.
+    // Monitors and heartbeats share a namespace, so the user may have meant a monitor.
     let Some(name) = command.named() else {
         return Err(failure);
     };
@@ -229,12 +229,12 @@ async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Res
             };
             let saved = client.heartbeats().resume(request).await?.into_inner();
             let text = format!("resumed {}", saved.name);
-            let unheard = saved.unheard.as_ref();
+            let unrouted = saved.unheard.as_ref();
             Ok(done_with_warning(
                 format,
                 &text,
                 show::json(&saved),
-                unheard,
+                unrouted,
             ))
         }
         HeartbeatCommand::Remove(args) => remove(args, client, format).await,
@@ -245,7 +245,7 @@ async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Res
     }
 }
 
-/// A word behind the name may be the tool of `--snippets`, or the rest of a name.
+/// The extra argument is probably the tool for `--snippets`, or part of an unquoted name.
 fn too_many(args: &ShowArgs, more: &str) -> Failure {
     let message = format!("unexpected argument `{more}`");
     let name = shell_word(&args.name);
@@ -270,29 +270,29 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         project: client.project.clone(),
         heartbeat: Some(heartbeat),
     };
-    let made = client.heartbeats().create_heartbeat(request).await?;
-    let made = made.into_inner();
-    let mut value = show::json(&made);
-    value["ping_url"] = json!(made.ping_url);
-    done_with_warning(format, &made.ping_url, value, made.unheard.as_ref());
+    let created = client.heartbeats().create_heartbeat(request).await?;
+    let created = created.into_inner();
+    let mut value = show::json(&created);
+    value["ping_url"] = json!(created.ping_url);
+    done_with_warning(format, &created.ping_url, value, created.unheard.as_ref());
     if format == Format::Table {
-        let spec = made.spec.clone().unwrap_or_default();
+        let spec = created.spec.clone().unwrap_or_default();
         let armed = match spec.alarm_before_first_ping {
             true => "monitoring starts now",
             false => "monitoring starts with the first ping",
         };
         let expected = show::expected(&spec);
-        output::note(&format!("added {}: {expected}; {armed}", made.name));
-        show::upcoming(&made)
+        output::note(&format!("added {}: {expected}; {armed}", created.name));
+        show::upcoming(&created)
             .iter()
             .for_each(|line| output::note(line));
-        let name = shell_word(&made.name);
+        let name = shell_word(&created.name);
         output::note(&format!(
             "hint: run `vigilmon heartbeat show {name} --snippets` for ping examples"
         ));
     }
     args.flags.warn_of_empty_values();
-    warn_of_utc(&args.flags, &made);
+    warn_of_utc(&args.flags, &created);
     Ok(exit::DONE)
 }
 
@@ -315,7 +315,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         .require_change("heartbeat", args.rename.is_some())?;
     let parsed = args.flags.read(Default::default(), EmptyText::Clears);
     if !parsed.errors.is_empty() {
-        // What the coordinator finds wrong with the others depends on what is stored.
+        // The coordinator needs the stored settings to validate the remaining flags.
         let mut heartbeat = client.heartbeat(&args.name).await?;
         let stored = heartbeat.spec.unwrap_or_default();
         let mut edited = args.flags.read(stored, EmptyText::Clears);
@@ -387,9 +387,9 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
     Ok(done(format, &text, &value))
 }
 
-/// All heartbeats that a request is for, by name.
+/// Fetches all matching heartbeats, sorted by name.
 async fn listed(
-    wanted: &v1::ListHeartbeatsRequest,
+    filter: &v1::ListHeartbeatsRequest,
     client: &Client,
 ) -> Result<Vec<v1::Heartbeat>, Failure> {
     pages::all(async |page_token| {
@@ -397,7 +397,7 @@ async fn listed(
             project: client.project.clone(),
             page_size: pages::LARGEST,
             page_token,
-            ..wanted.clone()
+            ..filter.clone()
         };
         let page = client.heartbeats().list_heartbeats(request).await?;
         let page = page.into_inner();
@@ -410,15 +410,15 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
     let selection = Selection::read(&args.status, &args.label, "HEARTBEAT_STATUS_", |name| {
         v1::HeartbeatStatus::from_str_name(name).map(i32::from)
     })?;
-    let wanted = v1::ListHeartbeatsRequest {
+    let filter = v1::ListHeartbeatsRequest {
         statuses: selection.statuses.clone(),
         labels: selection.labels.clone(),
         ..Default::default()
     };
-    let mut all = listed(&wanted, client).await?;
-    all.retain(|one| {
-        let status = one.state.as_ref().map(|state| state.status);
-        let spec = one.spec.as_ref();
+    let mut all = listed(&filter, client).await?;
+    all.retain(|heartbeat| {
+        let status = heartbeat.state.as_ref().map(|state| state.status);
+        let spec = heartbeat.spec.as_ref();
         spec.is_some_and(|spec| selection.takes(status, &spec.labels))
     });
     let now = format::now();
@@ -428,7 +428,7 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
         }
         Format::Table => output::table(
             ["NAME…", "STATUS", "SCHEDULE…", "LAST PING", "NEXT PING"],
-            all.iter().map(|one| show::row(one, now)).collect(),
+            all.iter().map(|heartbeat| show::row(heartbeat, now)).collect(),
         ),
     }
     Ok(exit::DONE)

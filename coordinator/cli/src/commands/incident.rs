@@ -1,4 +1,4 @@
-//! `vigilmon incident …`
+//! `vigilmon incident`: lists, shows and updates incidents.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -89,7 +89,7 @@ pub(crate) struct CommentArgs {
     text: String,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &IncidentCommand,
     client: &Client,
@@ -106,9 +106,9 @@ pub(crate) async fn run(
         IncidentCommand::Why(Id { id }) => {
             let (project, r#ref) = (client.project.clone(), id.clone());
             let request = v1::ExplainIncidentRequest { project, r#ref };
-            let answer = client.incidents().explain(request).await?.into_inner();
+            let response = client.incidents().explain(request).await?.into_inner();
             Ok(print(
-                &answer.incident.unwrap_or_default(),
+                &response.incident.unwrap_or_default(),
                 format,
                 why::lines,
             ))
@@ -160,10 +160,10 @@ async fn comment(args: &CommentArgs, client: &Client) -> Result<v1::Incident, Fa
     Ok(client.incidents().comment(request).await?.into_inner())
 }
 
-fn show_done(said: &str, incident: &v1::Incident, format: Format) -> u8 {
+fn show_done(verb: &str, incident: &v1::Incident, format: Format) -> u8 {
     done(
         format,
-        &format!("{said} {}", incident.id),
+        &format!("{verb} {}", incident.id),
         &to_json(incident),
     )
 }
@@ -307,20 +307,20 @@ fn show(incident: &v1::Incident) -> Vec<String> {
     lines.push("  Timeline".to_owned());
     for transition in &incident.transitions {
         let time = format::time_text(transition.time.as_ref());
-        let mut what = kind(transition);
+        let mut description = kind(transition);
         if !transition.by.is_empty() {
-            what.push_str(&format!(" by {}", transition.by));
+            description.push_str(&format!(" by {}", transition.by));
         }
         if !transition.note.is_empty() {
-            what.push_str(&format!(": {}", transition.note));
+            description.push_str(&format!(": {}", transition.note));
         }
-        let head = format!("    {:>2}  {time}  ", transition.seq);
-        lines.extend(format::wrapped(&head, &what));
+        let prefix = format!("    {:>2}  {time}  ", transition.seq);
+        lines.extend(format::wrapped(&prefix, &description));
     }
     lines
 }
 
-/// An incident as JSON: as in webhooks, with what else is known.
+/// An incident as JSON: the webhook fields plus further details.
 fn to_json(incident: &v1::Incident) -> Value {
     let (monitor, system) = match &incident.subject {
         Some(v1::incident::Subject::Monitor(facts)) => {

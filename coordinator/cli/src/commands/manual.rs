@@ -1,9 +1,9 @@
-//! `vigilmon completion` and `vigilmon man`: what the definition of the command itself tells.
+//! `vigilmon completion` and `vigilmon man`: generate shell completions and man pages from the clap
+//! definitions.
 //!
-//! Pages are called as `man` looks for them: `vigilmon-monitor-add` is `vigilmon monitor add`. The
-//! daemons are programs of such names, and `man vigilmon-agent` means the program. A command whose
-//! page would have the same name has [`COMMAND`] behind it. All pages are of section 1, so that one
-//! folder serves them: `man` finds a page of section 8 in `man8` alone.
+//! The page of `vigilmon monitor add` is `vigilmon-monitor-add`. If such a name collides with a
+//! daemon, like `vigilmon-agent`, the subcommand's page gets [`COMMAND_SUFFIX`]. All pages are in
+//! section 1 so that they can share a directory: `man` looks for section 8 only in `man8`.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -17,11 +17,10 @@ use crate::Arguments;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 
-/// The command's name.
 const NAME: &str = "vigilmon";
 /// The footer of every page.
 const SOURCE: &str = concat!("vigilmon ", env!("CARGO_PKG_VERSION"));
-/// Behind the name of a command's page where a program has that name.
+/// Appended to a subcommand's page name if a daemon has the same name.
 const COMMAND: &str = "-command";
 
 /// For which shell.
@@ -40,7 +39,7 @@ pub(crate) struct ManArgs {
     folder: PathBuf,
 }
 
-/// Prints the completion of a shell.
+/// Prints the completion script for a shell.
 pub(crate) fn completion(args: &CompletionArgs) -> Result<u8, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Arguments::command(), NAME, &mut script);
@@ -65,9 +64,9 @@ pub(crate) fn man(args: &ManArgs, format: Format) -> Result<u8, Failure> {
     ))
 }
 
-fn write(folder: &Path) -> io::Result<()> {
+fn write(directory: &Path) -> io::Result<()> {
     for page in pages()? {
-        fs::write(folder.join(format!("{}.1", page.name)), page.text)?;
+        fs::write(directory.join(format!("{}.1", page.name)), page.text)?;
     }
     Ok(())
 }
@@ -77,26 +76,26 @@ struct Page {
     text: String,
 }
 
-/// The pages of all programs.
+/// The pages of all binaries.
 fn pages() -> io::Result<Vec<Page>> {
     let daemons = daemons::command_lines();
-    let taken = daemons
+    let daemon_names = daemons
         .each_ref()
         .map(|daemon| daemon.get_name().to_owned());
     let mut pages = Vec::new();
     for program in [Arguments::command()].into_iter().chain(daemons) {
         let mut program = program.disable_help_subcommand(true);
         program.build();
-        add(&program, &taken, &mut pages)?;
+        add(&program, &daemon_names, &mut pages)?;
     }
     Ok(pages)
 }
 
-/// Adds the pages of a command and of all below it.
-fn add(command: &Command, taken: &[String], pages: &mut Vec<Page>) -> io::Result<()> {
+/// Adds the pages of a command and, recursively, its subcommands.
+fn add(command: &Command, daemon_names: &[String], pages: &mut Vec<Page>) -> io::Result<()> {
     let name = command.get_display_name().unwrap_or(command.get_name());
     let is_program = command.get_bin_name().is_none_or(|line| line == name);
-    let clashes = |name: &str| taken.iter().any(|program| program == name);
+    let clashes = |name: &str| daemon_names.iter().any(|program| program == name);
     let mut text = Vec::new();
     let mut page = Page {
         name: name.to_owned(),
@@ -107,32 +106,32 @@ fn add(command: &Command, taken: &[String], pages: &mut Vec<Page>) -> io::Result
     }
     let shown = command.clone().display_name(&page.name);
     Man::new(shown).source(SOURCE).render(&mut text)?;
-    // Without blanks a long list of alternatives is one word, wider than a line.
+    // Add spaces so that a long list of alternatives can wrap.
     page.text = String::from_utf8_lossy(&text).replace(r"\fR|\fB", r"\fR | \fB");
-    // The list of its own commands is made from the page's name.
-    let (listed, meant) = (roff(&format!("{}-", page.name)), roff(&format!("{name}-")));
-    page.text = page.text.replace(&listed, &meant);
-    for below in command
+    // Subcommand references are derived from the page name, so remove the suffix from them.
+    let (listed, corrected) = (roff(&format!("{}-", page.name)), roff(&format!("{name}-")));
+    page.text = page.text.replace(&listed, &corrected);
+    for subcommand in command
         .get_subcommands()
-        .filter(|below| !below.is_hide_set())
+        .filter(|subcommand| !subcommand.is_hide_set())
     {
-        let below_name = format!("{name}-{}", below.get_name());
-        if clashes(&below_name) {
-            let (listed, meant) = (roff(&below_name), roff(&format!("{below_name}{COMMAND}")));
+        let subcommand_name = format!("{name}-{}", subcommand.get_name());
+        if clashes(&subcommand_name) {
+            let (listed, corrected) = (roff(&subcommand_name), roff(&format!("{subcommand_name}{COMMAND}")));
             page.text = page
                 .text
-                .replace(&format!("{listed}(1)"), &format!("{meant}(1)"));
+                .replace(&format!("{listed}(1)"), &format!("{corrected}(1)"));
         }
-        add(below, taken, pages)?;
+        add(subcommand, daemon_names, pages)?;
     }
     if is_program {
-        page.text.push_str(&see_also(&page.name, taken));
+        page.text.push_str(&see_also(&page.name, daemon_names));
     }
     pages.push(page);
     Ok(())
 }
 
-/// The pages of the other programs, and that of the command with which this one could be confused.
+/// The SEE ALSO section: the other binaries, and the subcommand with the same name.
 fn see_also(name: &str, programs: &[String]) -> String {
     let programs = programs.iter().map(String::as_str).chain([NAME]);
     let others = programs.filter(|program| *program != name);
@@ -147,7 +146,7 @@ fn see_also(name: &str, programs: &[String]) -> String {
     format!(".SH \"SEE ALSO\"\n{}\n", others.join(", "))
 }
 
-/// A name as it stands in the source of a page.
+/// Escapes a name for roff.
 fn roff(name: &str) -> String {
     name.replace('-', "\\-")
 }

@@ -1,4 +1,4 @@
-//! `vigilmon member …`
+//! `vigilmon member`: manages a project's members and invitations.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The commands, a module each.
+//! Defines the top-level commands and dispatches them to their modules.
 
 use clap::Subcommand;
 use vigilmon_common::shell::shell_word;
@@ -121,7 +121,7 @@ pub(crate) enum Command {
     Demo(demo::DemoCommand),
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) fn run(
     command: &Command,
     context: &ContextFlags,
@@ -153,7 +153,7 @@ pub(crate) fn run(
         .build();
     let runtime = runtime.map_err(|e| Failure::new(exit::FAILED, e.to_string(), ""))?;
     runtime.block_on(async {
-        // Files are read before anybody is asked for a connection.
+        // These commands connect on their own, for example after reading their files.
         match command {
             Command::Apply(args) => return configuration::apply(args, context, format).await,
             Command::Diff(args) => return configuration::diff(args, context, format).await,
@@ -201,13 +201,13 @@ pub(crate) fn run(
     })
 }
 
-/// Why a name is not found that another kind of thing has.
-fn other_kind(name: &str, is: &str, command: &str) -> Failure {
+/// The not-found error for a name that belongs to another resource type.
+fn other_kind(name: &str, actual_type: &str, command: &str) -> Failure {
     let hint = format!("run `vigilmon {command} show {}`", shell_word(name));
-    Failure::new(exit::NOT_FOUND, format!("{name} is {is}"), hint)
+    Failure::new(exit::NOT_FOUND, format!("{name} is {actual_type}"), hint)
 }
 
-/// Says what was done, or prints what is now, as JSON.
+/// Prints `text`, or `value` for JSON and YAML output, and returns the success exit code.
 fn done(format: Format, text: &str, value: &serde_json::Value) -> u8 {
     match format {
         Format::Table => output::sentence(text),

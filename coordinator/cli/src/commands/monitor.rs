@@ -1,4 +1,4 @@
-//! `vigilmon monitor …`
+//! `vigilmon monitor`: manages monitors and lists their results.
 
 use clap::{ArgGroup, Args, Subcommand};
 use jiff::tz::TimeZone;
@@ -28,7 +28,7 @@ mod show;
 
 /// Results that are printed when neither `--since` nor `--limit` is given.
 const RESULTS_SHOWN: u32 = 50;
-/// Most results of one call.
+/// The maximum value of `--limit`.
 const RESULTS_MAX: i64 = 10_000;
 /// Flags that `monitor check` accepts, but that have no effect on a single check.
 const SAVED_ONLY: [&str; 8] = [
@@ -115,7 +115,7 @@ pub(crate) struct Named {
     name: String,
 }
 
-/// The flags that say what is watched, of which one is given.
+/// The mutually exclusive flags that select a check type.
 fn kinds() -> ArgGroup {
     let kinds = MONITOR.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
     ArgGroup::new("kind").args(kinds.iter().copied())
@@ -184,7 +184,7 @@ pub(crate) struct ResultsArgs {
 }
 
 impl MonitorCommand {
-    /// The monitor that it names.
+    /// The name or ID of the existing monitor that the command targets.
     fn named(&self) -> Option<&str> {
         match self {
             Self::Add(_) | Self::List(_) => None,
@@ -199,7 +199,7 @@ impl MonitorCommand {
     }
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     command: &MonitorCommand,
     client: &Client,
@@ -209,7 +209,7 @@ pub(crate) async fn run(
         Err(failure) if failure.code == exit::NOT_FOUND => failure,
         done => return done,
     };
-    // Both share their names: who asks for the one may mean the other.
+    // Monitors and heartbeats share a namespace, so the user may have meant a heartbeat.
     let Some(name) = command.named() else {
         return Err(failure);
     };
@@ -259,8 +259,8 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
             };
             let monitor = client.monitors().resume(request).await?.into_inner();
             let text = format!("resumed {}", monitor.name);
-            let unheard = monitor.unheard.as_ref();
-            let code = done_with_warning(format, &text, show::json(&monitor), unheard);
+            let unrouted = monitor.unheard.as_ref();
+            let code = done_with_warning(format, &text, show::json(&monitor), unrouted);
             warn(&monitor);
             Ok(code)
         }
@@ -328,26 +328,26 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         monitor: Some(monitor),
         ..Default::default()
     };
-    let made = client
+    let created = client
         .monitors()
         .create_monitor(request)
         .await?
         .into_inner();
-    let spec = made.spec.clone().unwrap_or_default();
+    let spec = created.spec.clone().unwrap_or_default();
     let text = format!(
         "added {}: {} every {} from {}",
-        made.name,
-        show::target(&made),
+        created.name,
+        show::target(&created),
         format::span_text(spec.interval.as_ref()),
         spec.regions.join(", ")
     );
-    let code = done_with_warning(format, &text, show::json(&made), made.unheard.as_ref());
+    let code = done_with_warning(format, &text, show::json(&created), created.unheard.as_ref());
     args.flags.warn_of_empty_values();
-    warn(&made);
+    warn(&created);
     Ok(code)
 }
 
-/// Says what is risky about a monitor, and which regions will not check it because their agents are too old.
+/// Warns about risky settings, and about regions whose agents are too old for the check.
 fn warn(monitor: &v1::Monitor) {
     if !monitor.advice.is_empty() {
         output::note(&format!("warning: {}: {}", monitor.name, monitor.advice));
@@ -368,7 +368,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     args.flags
         .require_change("monitor", args.rename.is_some())?;
     let spec = match args.flags.kind() {
-        // Which field `--max-latency` sets, the monitor's kind says.
+        // The stored check type determines which field a flag such as `--max-latency` sets.
         None if args.flags.is_about_a_kind() => {
             let kind = client.monitor(&args.name).await?.kind;
             of_kind(&kind).ok_or_else(|| {
@@ -472,7 +472,7 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
     Ok(exit::DONE)
 }
 
-/// How long its checks took in the last 24 hours, by region.
+/// The monitor's response times in the last 24 hours, by region.
 async fn response_times(
     monitor: &v1::Monitor,
     client: &Client,
@@ -483,8 +483,8 @@ async fn response_times(
         ..Default::default()
     };
     match client.results().get_response_times(request).await {
-        Ok(answer) => Ok(answer.into_inner().regions),
-        // An older coordinator does not know them.
+        Ok(response) => Ok(response.into_inner().regions),
+        // Older coordinators do not implement this method.
         Err(status) if status.code() == Code::Unimplemented => Ok(Vec::new()),
         Err(status) => Err(status.into()),
     }
@@ -496,7 +496,7 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         (None, Some(_)) => RESULTS_MAX as usize,
         (None, None) => RESULTS_SHOWN as usize,
     };
-    // Without a time the last ones are wanted, however old; the API's own default is an hour.
+    // Without `--since`, list the latest results of any age. The API defaults to one hour.
     let since = args
         .since
         .map_or(Time::EPOCH, |since| since.time(&TimeZone::UTC));

@@ -1,4 +1,4 @@
-//! `vigilmon policy …`
+//! `vigilmon policy`: simulates an incident policy on stored results.
 
 use clap::{Args, Subcommand};
 use jiff::tz::TimeZone;

@@ -1,4 +1,4 @@
-//! `vigilmon project …`
+//! `vigilmon project`: manages projects and their limits.
 
 use std::time::Duration;
 
@@ -238,8 +238,8 @@ impl Settings {
             }));
         }
         if self.plan.is_some() {
-            let given = self.update(name).update_mask.unwrap_or_default().paths;
-            let kept = project.overrides.iter().filter(|it| !given.contains(it));
+            let specified = self.update(name).update_mask.unwrap_or_default().paths;
+            let kept = project.overrides.iter().filter(|it| !specified.contains(it));
             notes.extend(kept.map(String::as_str).map(flag).map(|flag| {
                 format!(
                     "hint: {flag} still overrides the plan; to use the plan's limit, run \
@@ -291,8 +291,8 @@ impl Settings {
             ("min_every_seconds", self.min_every.is_some()),
             ("max_mails", self.max_mails.is_some()),
         ];
-        let given = fields.into_iter().filter(|(_, is_given)| *is_given);
-        let paths = given.map(|(path, _)| path.to_owned()).collect();
+        let specified = fields.into_iter().filter(|(_, is_specified)| *is_specified);
+        let paths = specified.map(|(path, _)| path.to_owned()).collect();
         let values = self.create(name);
         v1::UpdateProjectRequest {
             name: values.name,

@@ -1,4 +1,4 @@
-//! `vigilmon region …`
+//! `vigilmon region`: manages regions and their assignment to monitors.
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args, Subcommand};
@@ -101,7 +101,7 @@ pub(crate) struct Id {
     name: String,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     command: &RegionCommand,
     client: &Client,
@@ -141,9 +141,9 @@ pub(crate) async fn run(
                 id,
                 display_name,
             };
-            let made = client.fleet().create_region(request).await?.into_inner();
-            let text = format!("added {}, shown as {}", made.id, made.display_name);
-            Ok(done(format, &text, &to_json(&made)))
+            let created = client.fleet().create_region(request).await?.into_inner();
+            let text = format!("added {}, shown as {}", created.id, created.display_name);
+            Ok(done(format, &text, &to_json(&created)))
         }
         RegionCommand::Set(args) => set(args, client, format).await,
         RegionCommand::Remove(Id { name }) => {

@@ -1,4 +1,4 @@
-//! `vigilmon route …`
+//! `vigilmon route`: manages, explains and tests notification routes.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -88,7 +88,7 @@ pub(crate) struct EditArgs {
     flags: Flags<v1::Route>,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     command: &RouteCommand,
     client: &Client,
@@ -145,12 +145,12 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         project: client.project.clone(),
         route: Some(route),
     };
-    let made = client.routes().create_route(request).await?.into_inner();
-    let text = format!("added {}: {}", made.name, sentence(&made));
-    let code = done_with_warning(format, &text, to_json(&made), made.unheard.as_ref());
+    let created = client.routes().create_route(request).await?.into_inner();
+    let text = format!("added {}: {}", created.name, sentence(&created));
+    let code = done_with_warning(format, &text, to_json(&created), created.unheard.as_ref());
     args.flags.warn_of_empty_values();
-    warn(&made.warnings);
-    matched::warn(&made, client).await;
+    warn(&created.warnings);
+    matched::warn(&created, client).await;
     Ok(code)
 }
 
@@ -195,7 +195,6 @@ async fn get(name: &str, client: &Client) -> Result<v1::Route, Failure> {
     Ok(client.routes().get_route(request).await?.into_inner())
 }
 
-/// All routes.
 pub(super) async fn all(client: &Client) -> Result<Vec<v1::Route>, Failure> {
     pages::all(async |page_token| {
         let request = v1::ListRoutesRequest {

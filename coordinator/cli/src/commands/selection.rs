@@ -1,4 +1,4 @@
-//! Which monitors or heartbeats a list prints: `--status` and `--label`.
+//! The `--status` and `--label` filters of the monitor and heartbeat lists.
 
 use std::collections::HashMap;
 
@@ -7,18 +7,17 @@ use vigilmon_common::name::is_same;
 use crate::failure::Failure;
 use crate::flags::labels;
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Selection {
-    /// Any of these statuses; empty: all.
+    /// Any of these statuses must match. Empty matches all.
     pub(super) statuses: Vec<i32>,
-    /// All of these labels.
+    /// All of these labels must match.
     pub(super) labels: HashMap<String, String>,
 }
 
 impl Selection {
-    /// What the flags say. `status` knows the statuses by their names on the wire, which begin with
-    /// `prefix`; clap has seen to it that the words are some.
+    /// Parses the flags. `status` looks up a status by its protobuf name, which starts with
+    /// `prefix`. clap has already validated `words`.
     pub(super) fn read(
         words: &[String],
         label: &[String],
@@ -32,7 +31,7 @@ impl Selection {
         })
     }
 
-    /// Whether one is wanted. The coordinator sends only such, but an older one sends all.
+    /// Filters on the client, because older coordinators ignore the filter in the request.
     pub(super) fn takes(&self, status: Option<i32>, labels: &HashMap<String, String>) -> bool {
         let mut wanted = self.labels.iter();
         wanted.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))

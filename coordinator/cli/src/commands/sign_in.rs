@@ -1,4 +1,4 @@
-//! `vigilmon sign-in`
+//! `vigilmon sign-in`: prints a single-use sign-in link for the dashboard.
 
 use std::time::Duration;
 
@@ -31,22 +31,22 @@ pub(crate) struct SignInArgs {
     url: Option<String>,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     args: &SignInArgs,
     context: &ContextFlags,
     format: Format,
 ) -> Result<u8, Failure> {
     let address = args.url.as_deref().map(parse_address).transpose()?;
-    let made = create_link(context, args.read_only).await?;
-    let (link, hint) = link_at(&made.url, address.as_ref());
+    let created = create_link(context, args.read_only).await?;
+    let (link, hint) = link_at(&created.url, address.as_ref());
     let value = json!({
         "url": link,
-        "expires_at": format::time_json(made.expire_time.as_ref()),
+        "expires_at": format::time_json(created.expire_time.as_ref()),
         "read_only": args.read_only,
     });
     match format {
-        // Alone, so that it can be handed on: `xdg-open "$(vigilmon sign-in)"`.
+        // Print only the link, so that `xdg-open "$(vigilmon sign-in)"` works.
         Format::Table => output::lines(&[link]),
         Format::Json | Format::Yaml => output::data(format, &value),
     }
@@ -105,11 +105,11 @@ async fn attempt(
 }
 
 /// Parses `--url`. The scheme defaults to `http`.
-fn parse_address(given: &str) -> Result<Url, Failure> {
-    let given = text::value(given).unwrap_or_default();
-    let url = match given.contains("://") {
-        true => Url::parse(given),
-        false => Url::parse(&format!("http://{given}")),
+fn parse_address(input: &str) -> Result<Url, Failure> {
+    let input = text::value(input).unwrap_or_default();
+    let url = match input.contains("://") {
+        true => Url::parse(input),
+        false => Url::parse(&format!("http://{input}")),
     };
     let is_valid = |url: &Url| matches!(url.scheme(), "http" | "https");
     let url = url.ok().filter(is_valid).ok_or_else(|| {
@@ -162,12 +162,12 @@ mod tests {
 
     #[test]
     fn an_address_replaces_only_the_origin_of_the_link() {
-        for (given, origin) in [
+        for (input, origin) in [
             ("localhost:9000", "http://localhost:9000"),
             (" 192.168.1.5 ", "http://192.168.1.5"),
             ("HTTPS://[fd00::5]:9000/ops/", "https://[fd00::5]:9000"),
         ] {
-            let address = parse_address(given).unwrap();
+            let address = parse_address(input).unwrap();
             let expected = format!("{origin}/ops/sign-in/secret");
             assert_eq!(link_at(LINK, Some(&address)), (expected, None));
         }

@@ -1,4 +1,4 @@
-//! `vigilmon silence …` and `vigilmon maintenance …`
+//! `vigilmon silence` and `vigilmon maintenance`: manage silences and maintenance windows.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -124,7 +124,7 @@ pub(crate) struct Named {
     name: String,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     command: &SilenceCommand,
     client: &Client,
@@ -139,7 +139,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run_maintenance(
     command: &MaintenanceCommand,
     client: &Client,
@@ -169,19 +169,19 @@ pub(crate) async fn run_maintenance(
     }
 }
 
-/// The silences of a monitor or heartbeat that are not over.
+/// The active and upcoming silences of a monitor or heartbeat.
 pub(crate) struct Silences(Vec<v1::Silence>);
 
 impl Silences {
     pub(crate) async fn of(monitor: &str, client: &Client) -> Result<Self, Failure> {
         match list(monitor, false, client).await {
-            // A coordinator from before there were silences.
+            // Older coordinators do not support silences.
             Err(status) if status.code() == Code::Unimplemented => Ok(Self(Vec::new())),
             all => Ok(Self(all?)),
         }
     }
 
-    /// To stand below what else is shown of it.
+    /// The lines to append to the output about the monitor or heartbeat.
     pub(crate) fn lines(&self) -> Vec<String> {
         self.0
             .iter()
@@ -202,8 +202,8 @@ async fn add(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let text = |given: &Option<String>| given.clone().unwrap_or_default();
-    let names = |given: &[String]| given.iter().map(|name| name.trim().to_owned()).collect();
+    let text = |value: &Option<String>| value.clone().unwrap_or_default();
+    let names = |value: &[String]| value.iter().map(|name| name.trim().to_owned()).collect();
     let mut request = v1::CreateSilenceRequest {
         project: client.project.clone(),
         maintenance,
@@ -230,21 +230,21 @@ async fn add(
         None | Some(local_zone::LOCAL) => zone::use_local(&mut request)?,
         Some(name) => name.clone_into(&mut request.time_zone),
     }
-    let made = client
+    let created = client
         .silences()
         .create_silence(request)
         .await
         .map_err(creation_failure)?
         .into_inner();
     match format {
-        Format::Table => output::lines(&show::lines(&made, usize::MAX)),
-        format => output::data(format, &show::to_json(&made)),
+        Format::Table => output::lines(&show::lines(&created, usize::MAX)),
+        format => output::data(format, &show::to_json(&created)),
     }
-    if made.matches_nothing {
+    if created.matches_nothing {
         output::note(
             "warning: no existing monitor or heartbeat matches; check --label and --severity",
         );
-    } else if !made.announce.is_empty() && is_on_no_page(&made, client).await {
+    } else if !created.announce.is_empty() && is_on_no_page(&created, client).await {
         output::note(
             "warning: no status page lists a matching monitor, so --announce has no effect",
         );

@@ -1,4 +1,4 @@
-//! `vigilmon status-page …`
+//! `vigilmon status-page`: manages status pages, their posts and their subscribers.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -82,7 +82,7 @@ pub(crate) struct EditArgs {
     flags: Flags<v1::StatusPage>,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     command: &StatusPageCommand,
     client: &Client,
@@ -145,14 +145,14 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         project: client.project.clone(),
         status_page: Some(page),
     };
-    let made = client.status_pages().create_status_page(request).await?;
-    let made = made.into_inner();
-    done(format, &made.url, &show::to_json(&made));
+    let created = client.status_pages().create_status_page(request).await?;
+    let created = created.into_inner();
+    done(format, &created.url, &show::to_json(&created));
     if format == Format::Table {
         output::note(&format!(
             "added {}: the page is {}",
-            made.name,
-            show::access(&made)
+            created.name,
+            show::access(&created)
         ));
     }
     args.flags.warn_of_empty_values();
@@ -164,15 +164,15 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         .require_change("status-page", args.rename.is_some())?;
     let parsed = args.flags.read(Default::default(), EmptyText::Clears);
     if !parsed.errors.is_empty() {
-        // What the coordinator finds wrong with the others depends on what is stored.
+        // The coordinator's validation of the remaining flags depends on the stored page.
         let stored = get(&args.name, client).await?;
         let mut edited = args.flags.read(stored, EmptyText::Clears);
         if let Some(rename) = &args.rename
             && let Err(error) = Slug::parse(rename)
         {
             let message = format!("`{rename}` is not a valid status page name");
-            let refused = Failure::of_field("name", &message, &error.to_string());
-            edited.errors.note::<()>(Err(refused));
+            let failure = Failure::of_field("name", &message, &error.to_string());
+            edited.errors.note::<()>(Err(failure));
         }
         return Err(edited.errors.with(alone(edited.message), client).await);
     }
@@ -208,7 +208,6 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     Ok(exit::DONE)
 }
 
-/// A configuration of one status page.
 fn alone(page: v1::StatusPage) -> v1::Configuration {
     v1::Configuration {
         status_pages: vec![page],

@@ -1,4 +1,4 @@
-//! `vigilmon token …`
+//! `vigilmon token`: creates, lists and revokes API tokens.
 
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ pub(crate) struct Named {
     name: String,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(
     command: &TokenCommand,
     client: &Client,
@@ -88,8 +88,8 @@ pub(crate) async fn run(
             let request = v1::ListTokensRequest {
                 project: client.project.clone(),
             };
-            let answer = client.tokens().list_tokens(request).await?;
-            let tokens = answer.into_inner().tokens;
+            let response = client.tokens().list_tokens(request).await?;
+            let tokens = response.into_inner().tokens;
             match format {
                 Format::Json | Format::Yaml => {
                     output::data(format, &tokens.iter().map(to_json).collect::<Value>());
@@ -120,10 +120,10 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         label: args.label.clone(),
         ttl: args.ttl.map(vigilmon_proto::convert::duration),
     };
-    let made = client.tokens().create_token(request).await?.into_inner();
-    let mut value = to_json(&made.token.unwrap_or_default());
-    value["token"] = json!(made.secret);
-    done(format, &made.secret, &value);
+    let created = client.tokens().create_token(request).await?.into_inner();
+    let mut value = to_json(&created.token.unwrap_or_default());
+    value["token"] = json!(created.secret);
+    done(format, &created.secret, &value);
     if format == Format::Table {
         output::note("the token is shown only once; to use it, set VIGILMON_TOKEN");
     }
@@ -141,7 +141,7 @@ pub(super) fn role(role: v1::Role) -> String {
     format::word(role.as_str_name(), "ROLE_")
 }
 
-/// How a token stands by the clock of this machine.
+/// The token's state according to the local clock.
 fn state(token: &v1::Token) -> &'static str {
     let (revoked, expires) = (token.revoke_time.as_ref(), token.expire_time.as_ref());
     format::token_state(revoked, expires, format::now())

@@ -1,5 +1,5 @@
-//! The warning of monitors and heartbeats that a change leaves without a channel: nobody is told when they
-//! fail.
+//! Warns when a change leaves monitors or heartbeats unrouted, so that their failures notify no
+//! channel.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
@@ -7,35 +7,35 @@ use vigilmon_proto::v1;
 use super::done;
 use crate::output::{self, Format};
 
-/// Most names that the warning lists.
+/// The maximum number of names in the warning.
 const NAMED_MAX: usize = 10;
 
-/// Says what was done, and on stderr what it left without a channel. JSON has that under `unheard`, where
-/// there is any.
+/// Prints the result, and the warning on stderr. JSON output lists unrouted monitors, if any, under
+/// `unheard`.
 pub(super) fn done_with_warning(
     format: Format,
     text: &str,
     mut value: Value,
-    unheard: Option<&v1::Unheard>,
+    unrouted: Option<&v1::Unheard>,
 ) -> u8 {
-    if unheard.is_some() {
-        value["unheard"] = to_json(unheard);
+    if unrouted.is_some() {
+        value["unheard"] = to_json(unrouted);
     }
     let code = done(format, text, &value);
-    warn("is", unheard);
+    warn("is", unrouted);
     code
 }
 
-/// Says on stderr of whose failures nobody `is` told, or of a plan `would be`.
-pub(super) fn warn(is: &str, unheard: Option<&v1::Unheard>) {
-    for line in unheard.into_iter().flat_map(|one| lines(is, one)) {
+/// Prints the warning on stderr. `verb` is "is", or "would be" for a plan.
+pub(super) fn warn(verb: &str, unrouted: Option<&v1::Unheard>) {
+    for line in unrouted.into_iter().flat_map(|one| lines(verb, one)) {
         output::note(&line);
     }
 }
 
-fn lines(is: &str, unheard: &v1::Unheard) -> [String; 2] {
-    let count = usize::try_from(unheard.count).unwrap_or(usize::MAX);
-    let shown: Vec<&str> = unheard.names.iter().map(String::as_str).collect();
+fn lines(verb: &str, unrouted: &v1::Unheard) -> [String; 2] {
+    let count = usize::try_from(unrouted.count).unwrap_or(usize::MAX);
+    let shown: Vec<&str> = unrouted.names.iter().map(String::as_str).collect();
     let shown = &shown[..shown.len().min(NAMED_MAX)];
     let more = match count.saturating_sub(shown.len()) {
         0 => String::new(),
@@ -43,14 +43,14 @@ fn lines(is: &str, unheard: &v1::Unheard) -> [String; 2] {
     };
     let (names, fail) = (shown.join(", "), if count == 1 { "fails" } else { "fail" });
     [
-        format!("warning: no channel {is} notified when {names}{more} {fail}"),
-        format!("hint: {}", unheard.remedy),
+        format!("warning: no channel {verb} notified when {names}{more} {fail}"),
+        format!("hint: {}", unrouted.remedy),
     ]
 }
 
-/// Those without a channel; `null` where there are none.
-pub(super) fn to_json(unheard: Option<&v1::Unheard>) -> Value {
-    let value = unheard.map(|one| {
+/// Returns `null` if nothing is unrouted.
+pub(super) fn to_json(unrouted: Option<&v1::Unheard>) -> Value {
+    let value = unrouted.map(|one| {
         json!({
             "names": one.names,
             "count": one.count,

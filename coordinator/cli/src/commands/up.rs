@@ -1,7 +1,7 @@
-//! `vigilmon up`: a coordinator and one agent for each region, in one process.
+//! `vigilmon up`: runs a coordinator and one agent per region in a single process.
 //!
-//! The agents connect over TLS to the gRPC port and show tokens, with the same code as anywhere:
-//! what works here works on machines apart.
+//! The agents connect to the gRPC port over TLS and authenticate with tokens, using the same code
+//! as in a distributed deployment.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -95,7 +95,7 @@ pub(crate) struct UpArgs {
     storage: StorageFlags,
 }
 
-/// Runs until a signal; the exit code.
+/// Runs until a shutdown signal, and returns the exit code.
 pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let mut problems = Problems::none();
     let flags = DaemonFlags {
@@ -106,8 +106,8 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     };
     let checked = flags.check_with(&args.storage, args.health);
     let checked = checked.map_err(|found| problems.extend(found));
-    let given = all_over("--references", &args.references, Vec::new());
-    let references = references::read(&given, &mut problems);
+    let specified = all_over("--references", &args.references, Vec::new());
+    let references = references::read(&specified, &mut problems);
     let (mut options, logging, storage) = match checked {
         Ok(checked) if problems.is_empty() => checked,
         _ => {
@@ -157,7 +157,7 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
     health::check(options).await
 }
 
-/// What the files want; what is wrong with them alone is said before anything starts.
+/// Reads the configuration files, so that their errors are reported before anything starts.
 fn wanted(files: &[PathBuf]) -> Result<Option<Read>, Failure> {
     if files.is_empty() {
         return Ok(None);
@@ -170,21 +170,21 @@ fn wanted(files: &[PathBuf]) -> Result<Option<Read>, Failure> {
     }
 }
 
-/// Applies it as `vigilmon apply` does, over the gRPC port.
-async fn apply(wanted: Read, context: &Path) -> Result<(), Failure> {
+/// Applies the configuration over gRPC, like `vigilmon apply`.
+async fn apply(desired: Read, context: &Path) -> Result<(), Failure> {
     let client = Client::connect(&Context::of_file(context)?).await?;
-    let lines = super::configuration::apply_at_start(wanted, &client).await?;
+    let lines = super::configuration::apply_at_start(desired, &client).await?;
     output::lines(&lines);
     Ok(())
 }
 
-/// Runs until a signal, or says why the configuration could not be applied.
+/// Runs until a shutdown signal. Returns the failure if the configuration cannot be applied.
 async fn serve(
     options: Options,
     storage: StorageOptions,
     references: &[HostPort],
     demo: bool,
-    mut wanted: Option<Read>,
+    mut desired: Option<Read>,
 ) -> anyhow::Result<Option<Failure>> {
     let agents = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&agents);
@@ -200,12 +200,12 @@ async fn serve(
     let coordinator =
         Coordinator::start_with(options, storage, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {
-        // Now: at a take-over it would undo what was edited meanwhile.
-        if let Some(wanted) = wanted.take()
-            && let Err(refused) = apply(wanted, &context).await
+        // Apply now. Applying at failover would undo the edits made in the meantime.
+        if let Some(desired) = desired.take()
+            && let Err(failure) = apply(desired, &context).await
         {
             coordinator.shut_down().await?;
-            return Ok(Some(refused));
+            return Ok(Some(failure));
         }
         output::lines(&[
             "Vigilmon is on standby. Its agents start when it becomes the leader.".to_owned(),
@@ -224,14 +224,14 @@ async fn serve(
         let run = job.run(SharedClock::clone(&clock), agents.stop_token());
         agents.spawn("demo job", Policy::BestEffort, run);
     }
-    let refused = match wanted {
-        Some(wanted) => {
+    let failure = match desired {
+        Some(desired) => {
             wait_for_sessions(&started).await;
-            apply(wanted, &app.context).await.err()
+            apply(desired, &app.context).await.err()
         }
         None => None,
     };
-    if refused.is_none() {
+    if failure.is_none() {
         tokio::select! {
             () = connected(&app, &regions, &started) => welcome::print(&app, &regions, &addresses),
             () = app.wait(&stop) => {}
@@ -242,16 +242,16 @@ async fn serve(
             () = agents.failed_token().cancelled_owned() => {}
         }
     }
-    // All at once: their patience must not add up.
+    // Stop the agents concurrently, so that their timeouts do not add up.
     futures_util::future::join_all(started.into_iter().map(Agent::stop)).await;
     let failed = agents.has_failed();
     app.shut_down().await?;
     anyhow::ensure!(!failed, "an agent failed");
-    Ok(refused)
+    Ok(failure)
 }
 
-/// While the doors are on loopback, agents and notifications may reach this machine and private
-/// networks: nobody else can ask for it.
+/// If the servers listen only on loopback, checks and notifications may reach this machine and
+/// private networks, because no remote user can configure them.
 fn probe_addresses(options: &Options) -> AddressPolicy {
     let policy = match options.is_local() {
         true => AddressPolicy::local(),
@@ -316,16 +316,16 @@ fn default_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
     ids.into_iter().flat_map(Region::parse).collect()
 }
 
-/// The tokens of the agents here: kept, so that they stay the same agents over restarts; made
-/// where one is missing or was revoked.
+/// Returns the tokens of the local agents, replacing missing or revoked ones. They are saved so
+/// that the agents keep their identity across restarts.
 async fn tokens(
     data: &Path,
     regions: &[Region],
     engine: &Handle,
 ) -> anyhow::Result<BTreeMap<String, String>> {
     let path = data.join(AGENTS_FILE);
-    let kept = read_agents_file(&path)?;
-    let mut tokens = kept.clone();
+    let saved = read_agents_file(&path)?;
+    let mut tokens = saved.clone();
     let ids: Vec<&str> = regions.iter().map(Region::as_str).collect();
     tokens.insert(LAST_REGIONS.to_owned(), ids.join(","));
     for region in regions {
@@ -336,12 +336,12 @@ async fn tokens(
             continue;
         }
         let label = "vigilmon up".to_owned();
-        let made = engine
+        let created = engine
             .create_agent_token(Actor::coordinator(), region.clone(), label, None)
             .await?;
-        tokens.insert(region.as_str().to_owned(), made.1);
+        tokens.insert(region.as_str().to_owned(), created.1);
     }
-    if tokens != kept {
+    if tokens != saved {
         write_private(&path, &toml::to_string(&tokens)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
@@ -353,7 +353,7 @@ async fn connected(app: &App, regions: &[Region], agents: &[Agent]) {
     for (region, agent) in regions.iter().zip(agents) {
         let mut status = agent.status();
         if status.wait_for(|status| status.connected).await.is_err() {
-            // The agent ended: this will never be ready.
+            // The agent has stopped, so the server never becomes ready.
             std::future::pending::<()>().await;
         }
         app.readiness.there(&agent_of(region));
@@ -373,7 +373,7 @@ async fn wait_for_sessions(agents: &[Agent]) {
     let _ = tokio::time::timeout(TIMEOUT, all).await;
 }
 
-/// Where a listener is reached from this machine.
+/// The address for connecting to a listener from this machine.
 fn reachable(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         ip if !ip.is_unspecified() => ip,

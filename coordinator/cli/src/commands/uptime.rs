@@ -1,4 +1,4 @@
-//! `vigilmon uptime`
+//! `vigilmon uptime`: reports the uptime of monitors and heartbeats.
 
 use clap::Args;
 use jiff::Timestamp;
@@ -63,7 +63,7 @@ fn time_zone(name: Option<&str>) -> Result<TimeZone, Failure> {
     }
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> Result<u8, Failure> {
     let zone = time_zone(args.tz.as_deref())?;
     let period = match args.month {
@@ -71,7 +71,7 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
         None => [args.since, args.until],
     };
     let [since, until] = period.map(|moment| Some(moment?.time(&zone)));
-    let wanted = v1::GetUptimeRequest {
+    let base_request = v1::GetUptimeRequest {
         project: client.project.clone(),
         refs: args.names.clone(),
         since: since.map(timestamp),
@@ -82,7 +82,7 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
     let all = pages::all(async |page_token| {
         let request = v1::GetUptimeRequest {
             page_token,
-            ..wanted.clone()
+            ..base_request.clone()
         };
         let page = client.results().get_uptime(request).await?.into_inner();
         Ok((page.uptimes, page.next_page_token))
@@ -160,7 +160,7 @@ fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
         },
         uptime.outages.to_string(),
         percent(uptime.coverage_percent),
-        // The span is empty where it ends before the monitor was added.
+        // The period is empty if it ends before the monitor was added.
         if uptime.since == uptime.until {
             "-".to_owned()
         } else {
@@ -171,7 +171,7 @@ fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
     ]
 }
 
-/// A share for people: `99.95%`.
+/// Formats a percentage, such as `99.95%`.
 fn percent(share: Option<f64>) -> String {
     match share {
         None => "-".to_owned(),
@@ -180,19 +180,20 @@ fn percent(share: Option<f64>) -> String {
     }
 }
 
-/// What `show` says of a monitor or heartbeat: the uptime of each span.
+/// The uptime of each recent period, for the JSON output of `show`.
 pub(super) fn recent_json(recent: &[v1::RecentUptime]) -> Value {
     let spans = recent.iter();
     let spans = spans.map(|one| (one.span.clone(), json!(one.uptime_percent)));
     Value::Object(spans.collect::<Map<_, _>>())
 }
 
-/// The same for people: `24h 100%, 7d 99.95%`, with how much was observed where that is not all.
+/// The recent uptime as text, such as `24h 100%, 7d 99.95%`. Includes the coverage if it is
+/// partial.
 pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
     if recent.is_empty() {
         return Vec::new();
     }
-    let said = |one: &v1::RecentUptime| {
+    let describe = |one: &v1::RecentUptime| {
         let (span, uptime) = (&one.span, percent(one.uptime_percent));
         let partial = one.coverage_percent.filter(|share| *share < 100.0);
         let observed = one.uptime_percent.and(partial);
@@ -205,7 +206,7 @@ pub(super) fn recent_lines(recent: &[v1::RecentUptime]) -> Vec<String> {
             false => format!("{span} {figure} ({})", notes.join(", ")),
         }
     };
-    format::filled("Uptime", recent.iter().map(said), ", ")
+    format::filled("Uptime", recent.iter().map(describe), ", ")
 }
 
 #[cfg(test)]
@@ -244,8 +245,8 @@ mod tests {
             recent("7d", Some(99.9), Some(12.5)),
             recent("30d", None, Some(0.0)),
         ];
-        let said = "  Uptime        24h 100%, 7d 99.90% (12.50% observed), 30d not observed";
-        assert_eq!(recent_lines(&all), [said]);
+        let describe = "  Uptime        24h 100%, 7d 99.90% (12.50% observed), 30d not observed";
+        assert_eq!(recent_lines(&all), [describe]);
         assert_eq!(
             recent_json(&all),
             json!({ "24h": 100.0, "7d": 99.9, "30d": null })

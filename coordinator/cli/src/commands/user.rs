@@ -1,4 +1,4 @@
-//! `vigilmon user …`
+//! `vigilmon user`: lists, resets and removes accounts.
 
 use clap::Subcommand;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! `vigilmon watch`: a line for each event as it comes, over breaks of the connection.
+//! `vigilmon watch`: prints events as they occur, and resumes after a lost connection.
 
 use std::io;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// Where the answer says at which cursor it begins.
+/// The response header with the cursor at which the stream starts.
 const CURSOR_HEADER: &str = "vigilmon-cursor";
-/// How long to wait before the first new attempt; doubled up to [`PATIENCE_MAX`].
+/// The delay before the first reconnection attempt. It doubles up to [`BACKOFF_MAX`].
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
@@ -36,20 +36,20 @@ pub(crate) struct WatchArgs {
     since_cursor: String,
 }
 
-/// Runs until it is stopped, its output is closed, or the coordinator refuses it.
+/// Runs until interrupted, stdout is closed, or the coordinator rejects the request.
 pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     let mut cursor = args.since_cursor.clone();
-    let mut patience = PATIENCE_MIN;
+    let mut backoff = PATIENCE_MIN;
     let mut is_first = true;
     loop {
-        let begun = cursor.clone();
+        let start_cursor = cursor.clone();
         match follow(client, &mut cursor, format).await {
             Ok(()) => return Ok(exit::DONE),
-            Err(status) if is_first && cursor == begun => return Err(status.into()),
+            Err(status) if is_first && cursor == start_cursor => return Err(status.into()),
             Err(status) if is_final(&status) => return Err(status.into()),
             Err(status) => {
-                if cursor != begun {
-                    patience = PATIENCE_MIN;
+                if cursor != start_cursor {
+                    backoff = PATIENCE_MIN;
                     output::note(&format!(
                         "connection lost ({}); reconnecting to resume after cursor {cursor}",
                         status.message()
@@ -58,23 +58,23 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
             }
         }
         is_first = false;
-        tokio::time::sleep(patience).await;
-        patience = PATIENCE_MAX.min(patience * 2);
+        tokio::time::sleep(backoff).await;
+        backoff = PATIENCE_MAX.min(backoff * 2);
     }
 }
 
-/// Prints what comes until the connection breaks; `Ok` once nobody reads any more.
+/// Prints events until the connection fails. Returns `Ok` when stdout is closed.
 async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<(), Status> {
     let request = v1::WatchRequest {
         project: client.project.clone(),
         cursor: cursor.clone(),
     };
-    let answer = client.events().watch(request).await?;
-    let begin = answer.metadata().get(CURSOR_HEADER);
-    if let Some(begin) = begin.and_then(|begin| begin.to_str().ok()) {
-        begin.clone_into(cursor);
+    let response = client.events().watch(request).await?;
+    let start = response.metadata().get(CURSOR_HEADER);
+    if let Some(start) = start.and_then(|start| start.to_str().ok()) {
+        start.clone_into(cursor);
     }
-    let mut events = answer.into_inner();
+    let mut events = response.into_inner();
     while let Some(event) = events.message().await? {
         if print(&event, format).is_err() {
             return Ok(());
@@ -84,7 +84,7 @@ async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<
     Err(Status::unavailable("the coordinator closed the stream"))
 }
 
-/// Whether asking again would not help.
+/// Whether a retry would fail in the same way.
 fn is_final(status: &Status) -> bool {
     matches!(
         status.code(),
@@ -111,10 +111,10 @@ fn print(event: &v1::Event, format: Format) -> io::Result<()> {
     }
 }
 
-/// An event for people.
+/// Formats an event as one line of text.
 fn line(event: &v1::Event, data: &Value) -> String {
     let text = |part: &str, field: &str| data[part][field].as_str().unwrap_or_default();
-    let about = match data["monitor"]["name"].as_str() {
+    let subject = match data["monitor"]["name"].as_str() {
         Some(name) => name,
         None => text("system", "summary"),
     };
@@ -126,7 +126,7 @@ fn line(event: &v1::Event, data: &Value) -> String {
                 "" => text("reason", "code"),
                 reason => reason,
             };
-            // Of a heartbeat there are none.
+            // A heartbeat has no regions.
             match failing[..] {
                 [] => format!(": {reason}"),
                 _ => format!(": {reason} ({})", failing.join(", ")),
@@ -144,7 +144,7 @@ fn line(event: &v1::Event, data: &Value) -> String {
         _ => String::new(),
     };
     format!(
-        "{}  {:<17}  {about}{detail}",
+        "{}  {:<17}  {subject}{detail}",
         format::time_text(event.time.as_ref()),
         event.r#type
     )

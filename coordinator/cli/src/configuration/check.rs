@@ -1,4 +1,5 @@
-//! A document against the table of keys: unknown keys, wrong types, several kinds; all of it.
+//! Validates a document against the key tables. Reports all unknown keys, type mismatches and
+//! conflicting keys.
 
 use vigilmon_common::notify::channel::event;
 use vigilmon_common::text::{self, InvalidValue};
@@ -8,19 +9,19 @@ use vigilmon_proto::keys::{Key, LISTS, OneOf, STEP, Table, ValueType};
 use super::problems::Problems;
 use super::tree::{Entry, Node, Place, Value};
 
-/// What begins a key at the top that is left alone: a place for anchors.
+/// Top-level keys with this prefix are ignored, so they can hold YAML anchors.
 pub(super) const APART: &str = "x-";
 
-/// As much of a value as a message repeats.
+/// The maximum number of characters that an error quotes from a value.
 const SHOWN_MAX: usize = 40;
 
-/// What is wrong with one object: places and words, and the paths that they are about.
+/// The errors in one object: their locations and messages, and the affected key paths.
 pub(super) struct Found {
     pub(super) problems: Vec<(Place, String)>,
     pub(super) paths: Vec<String>,
 }
 
-/// The top of a document; its objects are checked one by one as they are taken.
+/// Validates the top level of a document. Each object is validated when it is converted.
 pub(super) fn document(root: &Node, problems: &mut Problems) {
     let lists = LISTS.map(|(name, _)| name);
     let entries = match &root.value {
@@ -53,17 +54,17 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
     }
 }
 
-/// One object against its table; `problems` says what places are called.
+/// Validates one object against its table. `problems` is used only to format locations.
 pub(super) fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> Found {
-    let mut checking = Checking {
+    let mut validator = Checking {
         problems,
         found: Found {
             problems: Vec::new(),
             paths: Vec::new(),
         },
     };
-    checking.map(node, table, "");
-    checking.found
+    validator.map(node, table, "");
+    validator.found
 }
 
 struct Checking<'a> {
@@ -84,7 +85,7 @@ impl Checking<'_> {
     fn map<M>(&mut self, node: &Node, table: &Table<M>, path: &str) {
         let entries = match &node.value {
             Value::Map(entries) => entries,
-            // An empty map may be left empty.
+            // A map that has no keys may be written as null.
             Value::Null if table.keys.is_empty() => return,
             Value::Null | Value::Scalar { .. } | Value::List(_) => {
                 return self.wrong(node.place, path, expected("a map", node));
@@ -128,7 +129,7 @@ impl Checking<'_> {
         path: &str,
     ) {
         let (what, noun) = (table.what, rule.noun);
-        let given: Vec<&Entry> = entries
+        let present: Vec<&Entry> = entries
             .iter()
             .filter(|entry| {
                 table
@@ -136,7 +137,7 @@ impl Checking<'_> {
                     .is_some_and(|key| rule.keys.contains(&key.name))
             })
             .collect();
-        if let [first, second, ..] = given[..] {
+        if let [first, second, ..] = present[..] {
             let (key, at) = (&first.key, self.problems.at(first.place));
             let remedy = rule.remedy;
             let message = format!(
@@ -144,8 +145,8 @@ impl Checking<'_> {
             );
             self.wrong(second.place, &below(path, &second.key), message);
         }
-        if given.is_empty() {
-            // One of these that is misspelled is not missing too: one line says enough.
+        if present.is_empty() {
+            // Do not report a misspelled key as missing too.
             let misspelled = |entry: &Entry| {
                 table.key(&entry.key).is_none()
                     && nearest(&table.names(), &entry.key)
@@ -159,7 +160,7 @@ impl Checking<'_> {
         }
         for (part, of) in rule.parts {
             let part = entries.iter().find(|entry| entry.key == *part);
-            if let Some(part) = part.filter(|_| given.iter().all(|entry| entry.key != *of)) {
+            if let Some(part) = part.filter(|_| present.iter().all(|entry| entry.key != *of)) {
                 let message = format!("requires `{of}`; remove it or specify `{of}`");
                 self.wrong(part.place, &below(path, &part.key), message);
             } else if let Some(part) = part
@@ -209,7 +210,7 @@ impl Checking<'_> {
     }
 }
 
-/// What is wrong with a single value.
+/// Returns the error in a scalar value, if any.
 fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let Value::Scalar { text, expanded } = &node.value else {
         let wanted = match value {
@@ -239,7 +240,7 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             .then(|| expected("true or false", node)),
         ValueType::Word(words, _) | ValueType::Words(words, _) => no_word(&words.list()),
         ValueType::Events(_) => no_word(&event::ALL),
-        // What is wrong with a secret is said without it.
+        // Errors must not quote the secret.
         ValueType::Secret(_) | ValueType::Basic(_) => match text::value(text) {
             Err(InvalidValue::Empty) if *expanded => {
                 Some("the environment variable is empty; set it or remove the key".to_owned())
@@ -251,9 +252,10 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     }
 }
 
-/// What is wrong with a pair: a map of texts, or a text with its sign.
+/// Returns the error in a key-value pair, which must be a map of strings or a string with a
+/// separator.
 fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
-    let (sign, example) = match value {
+    let (separator, example) = match value {
         ValueType::Labels(_) => ('=', "key: value or key=value"),
         _ => (':', "'Name: value'"),
     };
@@ -266,9 +268,9 @@ fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
                 expected("a string", &entry.value)
             )),
         }),
-        Value::Scalar { text, .. } if !text.contains(sign) => {
-            // It may be a secret, so it is not repeated.
-            Some(format!("the value has no `{sign}`; use {example}"))
+        Value::Scalar { text, .. } if !text.contains(separator) => {
+            // Do not quote the value, which may be a secret.
+            Some(format!("the value has no `{separator}`; use {example}"))
         }
         Value::Scalar { .. } => None,
         Value::Null | Value::List(_) => Some(expected("a map of strings", node)),
@@ -276,15 +278,15 @@ fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
 }
 
 fn expected(wanted: &str, node: &Node) -> String {
-    let given = match &node.value {
+    let found = match &node.value {
         Value::Null => "nothing".to_owned(),
-        // In place of a map may stand what belongs into it, and that may be a secret.
+        // A string in place of a map may be one of the map's values, and thus a secret.
         Value::Scalar { .. } if wanted.starts_with("a map") => "a string".to_owned(),
         Value::Scalar { text, .. } => format!("`{}`", cut(text)),
         Value::List(_) => "a list".to_owned(),
         Value::Map(_) => "a map".to_owned(),
     };
-    format!("expected {wanted}, found {given}")
+    format!("expected {wanted}, found {found}")
 }
 
 fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
@@ -301,10 +303,10 @@ fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
     }
 }
 
-/// The known name that is most like an unknown one.
+/// The known name that is most similar to `name`, if any is close enough.
 fn nearest(names: &[&'static str], name: &str) -> Option<&'static str> {
-    let like = |known: &&'static str| (strsim::jaro_winkler(name, known), *known);
-    let best = names.iter().map(like).max_by(|a, b| a.0.total_cmp(&b.0))?;
+    let similarity = |known: &&'static str| (strsim::jaro_winkler(name, known), *known);
+    let best = names.iter().map(similarity).max_by(|a, b| a.0.total_cmp(&b.0))?;
     (best.0 > 0.8).then_some(best.1)
 }
 

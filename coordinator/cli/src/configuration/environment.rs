@@ -1,7 +1,7 @@
-//! `${NAME}` in texts: the value of an environment variable, put in after the file was parsed, so
-//! that no value can become more than text. `$${` is a literal `${`.
+//! Expands `${NAME}` in strings to the value of an environment variable. Expansion happens after
+//! parsing, so a value cannot inject YAML. `$${` is a literal `${`.
 
-/// The text with every variable in its place, and whether there was one; or what is wrong.
+/// Returns the expanded string, or `None` if there is nothing to expand.
 pub(super) fn expand(
     text: &str,
     env: &dyn Fn(&str) -> Option<String>,

@@ -1,7 +1,7 @@
-//! From the messages of the public API to a document, as `export` writes it.
+//! Converts API messages to the document that `export` writes.
 //!
-//! Everything that has a default of its own is left out when it is that default, save the regions:
-//! what was exported watches from where it does today, whatever regions come. Secrets are `keep`.
+//! Default values are omitted, except for regions, so that an exported monitor keeps its regions
+//! when others are added. Masked secrets are written as `keep`.
 
 use serde::Serialize;
 use serde::ser::SerializeMap;
@@ -17,7 +17,7 @@ use vigilmon_proto::v1;
 
 use super::messages::KEEP;
 
-/// A value of a document; maps keep their order.
+/// A document value. Maps preserve their order.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Document {
     Text(String),
@@ -32,7 +32,7 @@ impl Serialize for Document {
         match self {
             Self::Text(text) => serializer.serialize_str(text),
             Self::Number(number) => serializer.serialize_u32(*number),
-            Self::Truth(truth) => serializer.serialize_bool(*truth),
+            Self::Truth(boolean) => serializer.serialize_bool(*boolean),
             Self::List(items) => serializer.collect_seq(items),
             Self::Map(entries) => {
                 let mut map = serializer.serialize_map(Some(entries.len()))?;
@@ -45,14 +45,14 @@ impl Serialize for Document {
     }
 }
 
-/// The whole as a document that `apply` takes.
-pub(crate) fn document(whole: &v1::Configuration) -> Document {
-    let regions = whole.regions.iter().map(region);
-    let channels = whole.channels.iter();
+/// Converts a configuration to a document that `apply` accepts.
+pub(crate) fn document(configuration: &v1::Configuration) -> Document {
+    let regions = configuration.regions.iter().map(region);
+    let channels = configuration.channels.iter();
     let channels = channels.map(|it| object(&it.name, &CHANNEL, Some(it)));
-    let routes = whole.routes.iter();
+    let routes = configuration.routes.iter();
     let routes = routes.map(|it| object(&it.name, &ROUTE, Some(it)));
-    let monitors = whole.monitors.iter();
+    let monitors = configuration.monitors.iter();
     let monitors = monitors.map(|it| {
         let paused = Some(it.paused);
         let spec = it
@@ -61,7 +61,7 @@ pub(crate) fn document(whole: &v1::Configuration) -> Document {
             .map(|spec| v1::MonitorSpec { paused, ..spec });
         object(&it.name, &MONITOR, spec.as_ref())
     });
-    let heartbeats = whole.heartbeats.iter();
+    let heartbeats = configuration.heartbeats.iter();
     let heartbeats = heartbeats.map(|it| {
         let paused = Some(it.paused);
         let spec = it
@@ -70,11 +70,11 @@ pub(crate) fn document(whole: &v1::Configuration) -> Document {
             .map(|spec| v1::HeartbeatSpec { paused, ..spec });
         object(&it.name, &HEARTBEAT, spec.as_ref())
     });
-    let pages = whole.status_pages.iter();
+    let pages = configuration.status_pages.iter();
     let pages = pages.map(|it| object(&it.name, &STATUS_PAGE, Some(it)));
-    let silences = whole.silences.iter();
+    let silences = configuration.silences.iter();
     let silences = silences.map(|it| object(&it.name, &SILENCE, Some(it)));
-    let maintenance = whole.maintenance.iter();
+    let maintenance = configuration.maintenance.iter();
     let maintenance = maintenance.map(|it| object(&it.name, &MAINTENANCE, Some(it)));
     let lists: [Vec<Document>; 8] = [
         regions.collect(),
@@ -94,16 +94,16 @@ pub(crate) fn document(whole: &v1::Configuration) -> Document {
         .map(|((name, _), items)| ((*name).to_owned(), Document::List(items)))
         .collect();
     if written.is_empty() {
-        // A document that names nothing is taken for the output of a command that failed.
+        // `apply` treats an empty document as the output of a failed command.
         written.push(("monitors".to_owned(), Document::List(Vec::new())));
     }
     Document::Map(written)
 }
 
-/// The name that is made of the id is left out.
+/// Omits a display name that is derived from the ID.
 fn region(region: &v1::Region) -> Document {
-    let made = Region::parse(&region.id).is_ok_and(|id| id.display_name() == region.display_name);
-    object(&region.id, &REGION, Some(region).filter(|_| !made))
+    let is_derived = Region::parse(&region.id).is_ok_and(|id| id.display_name() == region.display_name);
+    object(&region.id, &REGION, Some(region).filter(|_| !is_derived))
 }
 
 fn object<M>(name: &str, table: &Table<M>, message: Option<&M>) -> Document {
@@ -112,7 +112,7 @@ fn object<M>(name: &str, table: &Table<M>, message: Option<&M>) -> Document {
     Document::Map(entries)
 }
 
-/// The keys of a map that are not as they would be without being written.
+/// The entries whose values differ from their defaults.
 fn map<M>(table: &Table<M>, message: &M) -> Vec<(String, Document)> {
     let entry = |key: &Key<M>| Some((key.name.to_owned(), value(key, message)?));
     table.keys.iter().filter_map(entry).collect()
@@ -176,7 +176,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         ValueType::Kind(table, case) => {
             (case.is)(message).then(|| Document::Map(map(table, message)))
         }
-        // It is written before all others.
+        // `object` writes the name first.
         ValueType::Name => None,
     }
 }
@@ -187,7 +187,7 @@ fn list<T: AsRef<str>>(texts: impl IntoIterator<Item = T>) -> Option<Document> {
     (!texts.is_empty()).then_some(Document::List(texts))
 }
 
-/// A text; a `${` in it stays one when it is read again.
+/// Escapes `${`, so that the string is not expanded when it is read back.
 fn text_of(text: &str) -> Document {
     Document::Text(text.replace("${", "$${"))
 }
@@ -196,7 +196,7 @@ fn span(span: &prost_types::Duration) -> Option<String> {
     convert::span(span).map(duration::format)
 }
 
-/// What the public API masks.
+/// Replaces the API's secret mask with `keep`.
 fn kept(text: &str) -> &str {
     if text == MASK { KEEP } else { text }
 }

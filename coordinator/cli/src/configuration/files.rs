@@ -1,6 +1,7 @@
-//! Which files are read: those that are named, those of folders, and standard input.
+//! Reads configuration from files, directories and standard input, and writes exported files.
 //!
-//! What cannot be read is noted beside what can, so that everything wrong is said at once.
+//! An unreadable file does not stop the others from being read, so all errors are reported
+//! together.
 
 use std::borrow::Cow;
 use std::ffi::OsStr;
@@ -15,36 +16,33 @@ use vigilmon_proto::keys::LISTS;
 use crate::failure::{Failure, exit};
 use crate::whole_file::WholeFile;
 
-/// All files together, in bytes.
+/// The limit on the total size of all files.
 pub(crate) const BYTES_MAX: u64 = 10 * 1024 * 1024;
-/// How deep folders are looked into.
+/// The maximum directory depth.
 const DEPTH_MAX: usize = 8;
-/// Most files.
 const FILES_MAX: usize = 1000;
-/// What stands for standard input.
+/// The path that selects standard input.
 pub(crate) const STDIN: &str = "-";
 /// The mode of a new file, before the umask.
 const MODE: u32 = 0o666;
 /// The mode of a file that contains secrets.
 const PRIVATE_MODE: u32 = 0o600;
-/// The endings of files that are read in folders, in any case.
+/// The extensions of the files that are read from directories, case-insensitive.
 const ENDINGS: [&str; 2] = ["yaml", "yml"];
 
-/// A file that was named or found.
+/// A file that was specified or found in a directory.
 pub(super) struct File {
-    /// What messages call it.
+    /// The name used in error messages.
     pub(super) name: String,
-    /// Where the files lie that it names.
+    /// The base directory for relative paths in the file.
     pub(super) folder: PathBuf,
-    /// What is in it, or why it cannot be read.
     pub(super) text: Result<String, Unreadable>,
 }
 
 /// Why a file cannot be read.
 pub(super) struct Unreadable {
-    /// Line and column, where it is about one.
+    /// The line and column, if the error has a location.
     pub(super) place: Option<(usize, usize)>,
-    /// What is wrong.
     pub(super) message: String,
 }
 
@@ -57,16 +55,16 @@ impl Unreadable {
     }
 }
 
-/// What the paths name.
 #[derive(Default)]
 pub(super) struct Gathered {
-    /// The files, folders in the order of their names.
+    /// The files of a directory are sorted by name.
     pub(super) files: Vec<File>,
-    /// Files of folders that look like configuration and are not read, for their names.
+    /// Files in directories that look like configuration but were skipped because of their
+    /// extension.
     pub(super) passed_over: Vec<PathBuf>,
 }
 
-/// Reads all that the paths name.
+/// Reads the specified files and directories.
 pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
     let mut found = Found::default();
     for path in paths {
@@ -88,8 +86,8 @@ pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
             format!("use at most {FILES_MAX} files"),
         ));
     }
-    let mut left = BYTES_MAX;
-    let files = found.paths.iter().map(|path| read(path, &mut left));
+    let mut remaining_bytes = BYTES_MAX;
+    let files = found.paths.iter().map(|path| read(path, &mut remaining_bytes));
     Ok(Gathered {
         files: files.collect::<Result<_, _>>()?,
         passed_over: found.passed_over,
@@ -103,9 +101,9 @@ pub(crate) fn yaml_files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(found.paths)
 }
 
-fn nothing_in(folder: &Path, passed_over: &[PathBuf]) -> Failure {
-    let message = format!("{} contains no *.yaml or *.yml files", folder.display());
-    let hint = match passed_over {
+fn nothing_in(directory: &Path, skipped: &[PathBuf]) -> Failure {
+    let message = format!("{} contains no *.yaml or *.yml files", directory.display());
+    let hint = match skipped {
         [] => "specify the configuration files or their directory".to_owned(),
         [first, ..] => format!("rename {}, or specify it with -f", first.display()),
     };
@@ -119,19 +117,19 @@ struct Found {
 }
 
 impl Found {
-    /// Hidden files and folders are left out: version control, mounts and editors keep theirs there.
-    fn walk(&mut self, folder: &Path, depth: usize) -> Result<(), Failure> {
+    /// Skips hidden entries, which belong to version control, volume mounts and editors.
+    fn walk(&mut self, directory: &Path, depth: usize) -> Result<(), Failure> {
         if depth > DEPTH_MAX {
-            let message = format!("{} is nested too deeply", folder.display());
+            let message = format!("{} is nested too deeply", directory.display());
             return Err(Failure::new(
                 exit::FAILED,
                 message,
                 format!("nest directories at most {DEPTH_MAX} levels deep"),
             ));
         }
-        let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+        let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let unreadable = |error| {
-            let message = format!("cannot read {}: {error}", folder.display());
+            let message = format!("cannot read {}: {error}", directory.display());
             Failure::new(exit::FAILED, message, "")
         };
         let mut entries: Vec<PathBuf> = entries
@@ -155,22 +153,22 @@ impl Found {
 }
 
 fn is_yaml(path: &Path) -> bool {
-    let ending = path.extension().and_then(OsStr::to_str);
-    ending.is_some_and(|ending| ENDINGS.iter().any(|one| one.eq_ignore_ascii_case(ending)))
+    let extension = path.extension().and_then(OsStr::to_str);
+    extension.is_some_and(|extension| ENDINGS.iter().any(|one| one.eq_ignore_ascii_case(extension)))
 }
 
-/// Whether a file that is not read was probably meant to be: `monitors.yaml.txt`, as editors of
-/// Windows save it, or JSON with our keys. Copies (`.bak`, `~`) and templates are not.
+/// Whether a skipped file was probably meant to be read: `monitors.yaml.txt`, as Windows editors
+/// save it, or JSON with configuration keys. Backups (`.bak`, `~`) and templates do not count.
 fn looks_meant(path: &Path) -> bool {
-    let ending = path.extension().and_then(OsStr::to_str).unwrap_or_default();
-    if ending.eq_ignore_ascii_case("txt") {
+    let extension = path.extension().and_then(OsStr::to_str).unwrap_or_default();
+    if extension.eq_ignore_ascii_case("txt") {
         return path
             .file_stem()
             .is_some_and(|stem| is_yaml(Path::new(stem)));
     }
     let is_small =
         || fs::metadata(path).is_ok_and(|meta| meta.is_file() && meta.len() <= BYTES_MAX);
-    if !ending.eq_ignore_ascii_case("json") || !is_small() {
+    if !extension.eq_ignore_ascii_case("json") || !is_small() {
         return false;
     }
     let bytes = fs::read(path).unwrap_or_default();
@@ -180,25 +178,25 @@ fn looks_meant(path: &Path) -> bool {
         .any(|key| LISTS.iter().any(|(list, _)| list == key))
 }
 
-fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
+fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
     let name = match path.to_str() {
         Some(STDIN) => "<stdin>".to_owned(),
         _ => path.display().to_string(),
     };
-    let folder = path.parent().unwrap_or(Path::new("")).to_owned();
+    let directory = path.parent().unwrap_or(Path::new("")).to_owned();
     let source: std::io::Result<Box<dyn Read>> = if path.as_os_str() == STDIN {
         Ok(Box::new(std::io::stdin()))
     } else {
         fs::File::open(path).map(|file| Box::new(file) as Box<dyn Read>)
     };
     let mut bytes = Vec::new();
-    let read = source.and_then(|source| source.take(*left + 1).read_to_end(&mut bytes));
+    let read = source.and_then(|source| source.take(*remaining_bytes + 1).read_to_end(&mut bytes));
     if let Err(error) = read {
         let text = Err(Unreadable::whole(format!("cannot be read: {error}")));
-        return Ok(File { name, folder, text });
+        return Ok(File { name, folder: directory, text });
     }
     let length = bytes.len() as u64;
-    if length > *left {
+    if length > *remaining_bytes {
         let message = format!(
             "{name}: the files exceed {} MiB in total",
             BYTES_MAX / 1024 / 1024
@@ -209,17 +207,16 @@ fn read(path: &Path, left: &mut u64) -> Result<File, Failure> {
             "split the configuration and apply each part separately",
         ));
     }
-    *left -= length;
+    *remaining_bytes -= length;
     let text = text::decode(&bytes).map(Cow::into_owned);
     let text = text.map_err(|error| Unreadable {
         place: Some(error.place()),
         message: error.to_string(),
     });
-    Ok(File { name, folder, text })
+    Ok(File { name, folder: directory, text })
 }
 
-/// Refuses a file that exists: somebody may have written it by hand, with secrets that stand nowhere
-/// else.
+/// Fails if the file exists. It may be hand-written and hold the only copy of a secret.
 pub(crate) fn refuse_existing(path: &Path) -> Result<(), Failure> {
     if !path.is_file() {
         return Ok(());
@@ -230,9 +227,9 @@ pub(crate) fn refuse_existing(path: &Path) -> Result<(), Failure> {
     Err(Failure::new(exit::FAILED, message, hint))
 }
 
-/// Writes a document. A file that exists is refused; with `force` it is replaced whole and keeps its mode,
-/// or stays as it was. What is no file, such as a pipe, is written to. A file that `has_secrets` is readable only by
-/// its owner.
+/// Writes a document. An existing file requires `force`, is replaced atomically and keeps its mode.
+/// Special files, such as pipes, are written directly. With `has_secrets`, only the owner can read
+/// the file.
 pub(crate) fn write(
     path: &Path,
     text: &str,
@@ -240,10 +237,10 @@ pub(crate) fn write(
     has_secrets: bool,
 ) -> Result<(), Failure> {
     if !force {
-        // It may have been made meanwhile.
+        // The file may have been created since the caller checked.
         refuse_existing(path)?;
     }
-    // A link stays one: what it leads to is replaced.
+    // Replace the target of a symlink, not the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let text = format!("{text}\n");
     let written = match fs::metadata(&target) {
@@ -277,8 +274,8 @@ mod tests {
 
     #[test]
     fn a_folder_is_read_in_order_and_without_what_is_hidden_or_a_copy() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
         fs::create_dir(at("b")).unwrap();
         fs::create_dir(at(".git")).unwrap();
         for name in [
@@ -296,7 +293,7 @@ mod tests {
         ] {
             fs::write(at(name), name).unwrap();
         }
-        let gathered = gather(&[folder.path().to_owned()]).unwrap();
+        let gathered = gather(&[directory.path().to_owned()]).unwrap();
         assert_eq!(
             names(&gathered),
             ["a.yaml", "x.yaml", "c.yml", "d.YAML", "e.Yml"]
@@ -306,33 +303,33 @@ mod tests {
 
     #[test]
     fn files_that_look_meant_are_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
         fs::write(at("a.yaml"), "").unwrap();
         fs::write(at("b.yaml.txt"), "").unwrap();
         fs::write(at("c.json"), "\u{feff}{\"monitors\": []}").unwrap();
         fs::write(at("package.json"), "{\"name\": \"x\"}").unwrap();
         fs::write(at("schema.json"), "{\"properties\": {\"monitors\": {}}}").unwrap();
-        let gathered = gather(&[folder.path().to_owned()]).unwrap();
+        let gathered = gather(&[directory.path().to_owned()]).unwrap();
         assert_eq!(gathered.passed_over, [at("b.yaml.txt"), at("c.json")]);
     }
 
     #[test]
     fn a_folder_without_files_is_refused_and_names_what_looks_meant() {
-        let folder = tempfile::tempdir().unwrap();
-        assert!(gather(&[folder.path().to_owned()]).is_err());
-        fs::write(folder.path().join("a.yml.txt"), "").unwrap();
-        let refused = gather(&[folder.path().to_owned()]).err().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        assert!(gather(&[directory.path().to_owned()]).is_err());
+        fs::write(directory.path().join("a.yml.txt"), "").unwrap();
+        let refused = gather(&[directory.path().to_owned()]).err().unwrap();
         assert!(refused.hint.contains("a.yml.txt"), "{refused:?}");
     }
 
     #[test]
     fn more_than_fits_is_refused_whatever_the_number_of_files() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let half = vec![b'#'; usize::try_from(BYTES_MAX / 2 + 1).unwrap()];
-        fs::write(folder.path().join("a.yaml"), &half).unwrap();
-        assert_eq!(gather(&[folder.path().to_owned()]).unwrap().files.len(), 1);
-        fs::write(folder.path().join("b.yaml"), &half).unwrap();
-        assert!(gather(&[folder.path().to_owned()]).is_err());
+        fs::write(directory.path().join("a.yaml"), &half).unwrap();
+        assert_eq!(gather(&[directory.path().to_owned()]).unwrap().files.len(), 1);
+        fs::write(directory.path().join("b.yaml"), &half).unwrap();
+        assert!(gather(&[directory.path().to_owned()]).is_err());
     }
 }

@@ -1,7 +1,7 @@
-//! From a tree to the messages of the public API.
+//! Converts a YAML tree to API messages.
 //!
-//! What is wrong was noted by the check and is left out here: the coordinator judges the rest, so
-//! that everything is said at once.
+//! Invalid values are recorded and omitted. The coordinator validates the rest, so that all errors
+//! are reported together.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -22,28 +22,28 @@ use super::problems::Problems;
 use super::tree::{Entry, Node, Place, Value};
 use crate::{logo, pem};
 
-/// What stands for a secret that is stored.
+/// The placeholder that keeps a stored secret.
 pub(super) const KEEP: &str = "keep";
 
 /// Why a heartbeat cannot have the name of a monitor.
 const ONE_SPACE: &str = "monitors and heartbeats share one namespace, so choose another name";
 
-/// The messages, as they grow.
+/// Accumulates the messages of all documents.
 #[derive(Default)]
 pub(super) struct Messages {
     pub(super) wire: v1::Configuration,
-    /// Where each name was given first, and in which list; by the list whose names it shares.
+    /// The list and location of each name's first definition, keyed by namespace and name.
     names: HashMap<(&'static str, String), (&'static str, Place)>,
-    /// Where the files lie that the present one names.
+    /// The base directory for relative paths in the current file.
     folder: PathBuf,
-    /// How many bytes of pictures there are, as they are sent.
+    /// The total encoded size of the images so far.
     pictures: usize,
 }
 
 impl Messages {
-    /// Takes the objects of a document. The files that it names lie in the folder, unless they say where.
-    pub(super) fn take(&mut self, root: &Rc<Node>, folder: &Path, problems: &mut Problems) {
-        folder.clone_into(&mut self.folder);
+    /// Adds the objects of a document. Relative paths are resolved against `directory`.
+    pub(super) fn take(&mut self, root: &Rc<Node>, directory: &Path, problems: &mut Problems) {
+        directory.clone_into(&mut self.folder);
         for node in items(root.get("regions")) {
             let (id, region) = self.object("regions", node, &REGION, problems);
             self.wire.regions.push(v1::Region { id, ..region });
@@ -95,7 +95,7 @@ impl Messages {
         }
     }
 
-    /// The name of an object and the message that its keys make. It is checked, and noted where it stands.
+    /// Validates an object, records its location, and returns its name and message.
     fn object<M: Default>(
         &mut self,
         list: &'static str,
@@ -114,7 +114,7 @@ impl Messages {
         for (place, message) in found.problems {
             problems.add(place, format!("{label}: {message}"));
         }
-        if let Some(given) = node.get("name").filter(|_| !name.is_empty()) {
+        if let Some(name_node) = node.get("name").filter(|_| !name.is_empty()) {
             match self.names.get(&(names_of(list), name.clone())) {
                 Some((other, first)) => {
                     let first = problems.at(*first);
@@ -127,50 +127,50 @@ impl Messages {
                             )
                         }
                     };
-                    problems.add(given.place, message);
+                    problems.add(name_node.place, message);
                     found.paths.push("name".to_owned());
                 }
                 None => {
-                    let first = (list, given.place);
+                    let first = (list, name_node.place);
                     self.names.insert((names_of(list), name.clone()), first);
                 }
             }
         }
         let mut message = M::default();
         read(node, table, &mut message);
-        for wrong in self.files(node, table, "", &mut message) {
-            let text = format!("{label}: {}: {}", wrong.path, wrong.message);
-            problems.add(wrong.place, text);
-            found.paths.push(wrong.path);
+        for error in self.files(node, table, "", &mut message) {
+            let text = format!("{label}: {}: {}", error.path, error.message);
+            problems.add(error.place, text);
+            found.paths.push(error.path);
         }
         problems.object(list, node, label, found.paths);
         (name, message)
     }
 
-    /// Reads the files that the keys of a map name; what cannot be read is returned.
+    /// Loads the files that a map references, and returns the errors.
     fn files<M>(
         &mut self,
         map: &Node,
         table: &Table<M>,
-        above: &str,
+        prefix: &str,
         message: &mut M,
     ) -> Vec<WrongFile> {
-        let mut wrong = Vec::new();
+        let mut errors = Vec::new();
         for key in table.keys {
             let Some(node) = map.get(key.name) else {
                 continue;
             };
-            let path = format!("{above}{}", key.name);
+            let path = format!("{prefix}{}", key.name);
             let text = node.text().unwrap_or_default();
             let (field, read) = match &key.value {
                 ValueType::Kind(table, case) if (case.is)(message) => {
-                    wrong.extend(self.files(node, table, &format!("{path}."), message));
+                    errors.extend(self.files(node, table, &format!("{path}."), message));
                     continue;
                 }
                 ValueType::Image(field) => {
-                    let picture = self.picture(text);
-                    let picture = picture.map_err(|wrong| format!("{wrong}; {}", logo::REMEDY));
-                    (field, picture)
+                    let image = self.picture(text);
+                    let image = image.map_err(|errors| format!("{errors}; {}", logo::REMEDY));
+                    (field, image)
                 }
                 ValueType::PrivateKey(field) if text == KEEP => (field, Ok(MASK.to_owned())),
                 ValueType::Certificates(field) | ValueType::PrivateKey(field) => {
@@ -180,17 +180,18 @@ impl Messages {
             };
             match read {
                 Ok(read) => (field.set)(message, read),
-                Err(message) => wrong.push(WrongFile {
+                Err(message) => errors.push(WrongFile {
                     place: node.place,
                     path,
                     message,
                 }),
             }
         }
-        wrong
+        errors
     }
 
-    /// A picture that a file names or holds. Small files could name more than fits into memory.
+    /// Loads an inline or referenced image. The total is limited, because a small file could
+    /// reference enough images to exhaust memory.
     fn picture(&mut self, text: &str) -> Result<String, String> {
         if self.pictures > CONFIGURATION_MAX {
             return Err("the combined size of the logos is too large".to_owned());
@@ -201,15 +202,15 @@ impl Messages {
     }
 }
 
-/// A file that an object names and that cannot be read.
+/// A referenced file that cannot be read.
 struct WrongFile {
     place: Place,
-    /// The key that names it.
+    /// The path of the key that references the file.
     path: String,
     message: String,
 }
 
-/// The list that a list shares its names with.
+/// The list whose namespace `list` uses.
 fn names_of(list: &'static str) -> &'static str {
     match list {
         "heartbeats" => "monitors",
@@ -217,7 +218,7 @@ fn names_of(list: &'static str) -> &'static str {
     }
 }
 
-/// The maps of a list; a single one may stand without it.
+/// The items of a list. A single map counts as a list of one.
 fn items(list: Option<&Rc<Node>>) -> &[Rc<Node>] {
     let Some(node) = list else {
         return &[];
@@ -229,14 +230,14 @@ fn items(list: Option<&Rc<Node>>) -> &[Rc<Node>] {
     }
 }
 
-/// Sets in a message what the keys of a map say. Of two kinds, which the check refuses, the first of
-/// the table counts; a key without the one that it belongs to counts for nothing.
+/// Copies the values of a map into a message. If two types are specified, which validation rejects,
+/// the first in the table applies. A key is ignored if the key that it requires is missing.
 fn read<M>(map: &Node, table: &Table<M>, message: &mut M) {
     let mut has_kind = false;
     let parts = table.one_of.as_ref().map_or(&[][..], |rule| rule.parts);
     for key in table.keys {
-        let also = || map.get(key.also?);
-        let Some(node) = map.get(key.name).or_else(also) else {
+        let alias = || map.get(key.also?);
+        let Some(node) = map.get(key.name).or_else(alias) else {
             continue;
         };
         let lacks = |(part, of): &(&str, &str)| *part == key.name && map.get(of).is_none();
@@ -278,7 +279,7 @@ fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             set(field, message, Some(numbers.collect()));
         }
         ValueType::Events(field) => {
-            // They may be written in any case.
+            // Event names are case-insensitive.
             let events = texts(node).into_iter();
             let events = events.map(|text| text.trim().to_ascii_lowercase());
             set(field, message, Some(events.collect()));
@@ -315,7 +316,7 @@ fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             let steps = items(Some(node)).iter().map(step);
             set(field, message, Some(steps.collect()));
         }
-        // The name and files are read with the object, and what lies in a map key by key.
+        // `object` handles the name and files, and `read` handles nested maps.
         ValueType::Name
         | ValueType::Image(_)
         | ValueType::Certificates(_)
@@ -331,7 +332,7 @@ fn set<M, T>(field: &Field<M, T>, message: &mut M, value: Option<T>) {
     }
 }
 
-/// A text without `:` is sent as it is: the coordinator says what is missing.
+/// A value without `:` is still sent, so that the coordinator reports the missing password.
 fn basic(text: &str) -> Option<v1::BasicAuth> {
     let (user, password) = text.split_once(':').unwrap_or((text, ""));
     (!text.is_empty()).then(|| v1::BasicAuth {
@@ -340,17 +341,17 @@ fn basic(text: &str) -> Option<v1::BasicAuth> {
     })
 }
 
-/// A URL or a token; variables often bring a line end or quotes with them.
-fn secret(given: &str) -> String {
-    kept(text::value(given).unwrap_or(given)).to_owned()
+/// Strips the newline or quotes that variables often add to a URL or token.
+fn secret(input: &str) -> String {
+    kept(text::value(input).unwrap_or(input)).to_owned()
 }
 
-/// `keep` as the public API writes it.
+/// Replaces `keep` with the API's secret mask.
 fn kept(text: &str) -> &str {
     if text == KEEP { MASK } else { text }
 }
 
-/// A list of texts, or a single one.
+/// Accepts a list of strings or a single string.
 fn texts(node: &Node) -> Vec<&str> {
     match &node.value {
         Value::Scalar { text, .. } => vec![text.as_str()],
@@ -363,12 +364,12 @@ fn span(text: &str) -> Option<prost_types::Duration> {
     duration::parse(text).ok().map(convert::duration)
 }
 
-/// Headers; those of a request may be secrets that are stored.
-fn headers(node: &Node, of_request: bool) -> Vec<v1::Header> {
+/// In request headers, `keep` refers to a stored secret.
+fn headers(node: &Node, is_request: bool) -> Vec<v1::Header> {
     let header = |(name, value): (String, String)| {
-        // A variable often brings a line end with it, which no header can have.
+        // Variables often end with a newline, which is invalid in a header.
         let value = value.trim();
-        let secret = of_request && redact::is_secret_header(&name);
+        let secret = is_request && redact::is_secret_header(&name);
         let value = if secret { kept(value) } else { value };
         v1::Header {
             name,
@@ -378,10 +379,10 @@ fn headers(node: &Node, of_request: bool) -> Vec<v1::Header> {
     pairs(node, ':').into_iter().map(header).collect()
 }
 
-/// Pairs of a map, of texts with a sign, or of a list of both.
-fn pairs(node: &Node, sign: char) -> Vec<(String, String)> {
+/// Accepts a map, a string with `separator`, or a list of either.
+fn pairs(node: &Node, separator: char) -> Vec<(String, String)> {
     let split = |text: &str| {
-        let (key, value) = text.split_once(sign)?;
+        let (key, value) = text.split_once(separator)?;
         Some((key.trim().to_owned(), value.trim().to_owned()))
     };
     match &node.value {
@@ -390,7 +391,7 @@ fn pairs(node: &Node, sign: char) -> Vec<(String, String)> {
             let pair = |entry: &Entry| Some((entry.key.clone(), entry.value.text()?.to_owned()));
             entries.iter().filter_map(pair).collect()
         }
-        Value::List(items) => items.iter().flat_map(|item| pairs(item, sign)).collect(),
+        Value::List(items) => items.iter().flat_map(|item| pairs(item, separator)).collect(),
         Value::Null => Vec::new(),
     }
 }

@@ -1,12 +1,12 @@
-//! Configuration as code: YAML files, read into the messages of the public API.
+//! Configuration as code: reads YAML files into API messages.
 //!
 //! ```text
-//! files ─► tree (places kept) ─► checked against the keys ─► messages ─► the coordinator's plan
+//! files ─► tree with locations ─► key validation ─► messages ─► the coordinator's plan
 //! ```
 //!
-//! Everything wrong in all files is said at once, each with file, line and column: what the files
-//! alone show is found here, what needs the coordinator is found there and led back to its place.
-//! The tables of keys ([`vigilmon_proto::keys`]) say what may stand where.
+//! All errors are reported together, each with its file, line and column. Errors that only the
+//! coordinator can detect are mapped back to their locations. The key tables
+//! ([`vigilmon_proto::keys`]) define the valid keys.
 
 mod check;
 mod environment;
@@ -32,21 +32,21 @@ pub(crate) use problems::Problems;
 pub(crate) use schema::schema;
 pub(crate) use validate::{Invalid, validate};
 
-/// What was read.
+/// The result of reading configuration files.
 pub(crate) struct Read {
-    /// What the files want, as far as it can be read.
+    /// The desired configuration, without invalid values.
     pub(crate) wanted: v1::Configuration,
-    /// What is wrong with it so far.
+    /// The errors found so far.
     pub(crate) problems: Problems,
-    /// Files, by their place, in which no list is given.
+    /// The indexes of the files that define no list.
     silent: Vec<usize>,
-    /// Whether any file has a list of monitors or heartbeats; an empty one counts.
+    /// Whether any file has a list of monitors or heartbeats, even an empty one.
     names_watched: bool,
-    /// Whether all files together hold nothing but blanks.
+    /// Whether all files contain only whitespace.
     is_blank: bool,
 }
 
-/// Reads files, folders and standard input (`-`).
+/// Reads files, directories and standard input (`-`).
 pub(crate) fn read(paths: &[PathBuf]) -> Result<Read, Failure> {
     let gathered = files::gather(paths)?;
     for path in &gathered.passed_over {
@@ -55,8 +55,8 @@ pub(crate) fn read(paths: &[PathBuf]) -> Result<Read, Failure> {
     Ok(read_texts(gathered.files, &environment))
 }
 
-/// Reads them to be applied by hand or by a script, and refuses what is probably the output of a
-/// command that failed. With `prune`, what no file names is removed: so each file must say something.
+/// Like `read`, but rejects input that looks like the output of a failed command. `prune` removes
+/// objects that no file defines, so it requires every file to define a list.
 pub(crate) fn read_to_apply(paths: &[PathBuf], prune: bool) -> Result<Read, Failure> {
     if !prune {
         let mut read = read(paths)?;
@@ -119,7 +119,7 @@ impl Read {
     }
 }
 
-/// Reads texts, each with what it is called.
+/// Parses and validates the loaded files.
 fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> Read {
     let text = |file: &files::File| Rc::from(file.text.as_deref().unwrap_or_default());
     let source = |file: &files::File| problems::Source {
@@ -127,8 +127,8 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
         text: text(file),
     };
     let mut problems = Problems::of(files.iter().map(source).collect());
-    let mut wanted = messages::Messages::default();
-    let (mut silent, mut names_watched) = (Vec::new(), false);
+    let mut desired = messages::Messages::default();
+    let (mut empty_files, mut has_monitor_list) = (Vec::new(), false);
     let size = tree::ExpandedSize::default();
     for (index, file) in files.iter().enumerate() {
         if size.exceeds_limit() {
@@ -136,12 +136,12 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
         }
         let text = match &file.text {
             Ok(text) => text,
-            Err(wrong) => {
-                problems.add_unreadable(index, wrong);
+            Err(error) => {
+                problems.add_unreadable(index, error);
                 continue;
             }
         };
-        let (before, mut says) = (problems.len(), false);
+        let (before, mut has_list) = (problems.len(), false);
         for root in tree::parse(
             index,
             text,
@@ -150,8 +150,8 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
             &mut problems,
         ) {
             check::document(&root, &mut problems);
-            wanted.take(&root, &file.folder, &mut problems);
-            says |= names(
+            desired.take(&root, &file.folder, &mut problems);
+            has_list |= names(
                 &root,
                 &[
                     "regions",
@@ -162,26 +162,26 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
                     "maintenance",
                 ],
             );
-            let watched = names(&root, &["monitors", "heartbeats"]);
-            says |= watched;
-            names_watched |= watched;
+            let has_monitors = names(&root, &["monitors", "heartbeats"]);
+            has_list |= has_monitors;
+            has_monitor_list |= has_monitors;
         }
-        if !says && problems.len() == before {
-            silent.push(index);
+        if !has_list && problems.len() == before {
+            empty_files.push(index);
         }
     }
     let is_blank = |file: &files::File| file.text.as_ref().is_ok_and(|text| text.trim().is_empty());
     Read {
-        wanted: wanted.wire,
+        wanted: desired.wire,
         problems,
-        silent,
-        names_watched,
+        silent: empty_files,
+        names_watched: has_monitor_list,
         is_blank: files.iter().all(is_blank),
     }
 }
 
-/// Whether a document has one of these lists; one without a value, as a template without items
-/// leaves it, is none.
+/// Whether a document has any of these lists. A null value, as rendered by a template without
+/// items, does not count.
 fn names(root: &tree::Node, lists: &[&str]) -> bool {
     let has = |list: &&str| {
         let value = root.get(list).map(|node| &node.value);

@@ -1,4 +1,4 @@
-//! What is wrong with files: collected, led back to places, said in the order of the files.
+//! Collects configuration errors, maps them to source locations, and formats them in file order.
 
 use std::rc::Rc;
 
@@ -11,47 +11,43 @@ use vigilmon_proto::v1;
 use super::files::Unreadable;
 use super::tree::{Node, Place, Value};
 
-/// Most problems that are printed.
+/// The maximum number of problems to print.
 const SHOWN_MAX: usize = 1000;
-/// How many lines before the place of a wrong syntax its cause is looked for.
+/// The number of lines before a syntax error that are searched for its cause.
 const CAUSE_WITHIN: usize = 3;
 
-/// Something wrong.
 struct Problem {
     place: Option<Place>,
     text: String,
-    /// YAML stumbles behind its cause.
+    /// The YAML parser may report a syntax error some lines after its cause.
     is_syntax: bool,
 }
 
-/// A file, for messages about it.
+/// A source file, kept for error messages.
 pub(super) struct Source {
-    /// What messages call it.
     pub(super) name: String,
-    /// What is in it.
     pub(super) text: Rc<str>,
 }
 
-/// An object of the wanted configuration, and where it stands.
+/// An object of the desired configuration, with its source node.
 struct Object {
     node: Rc<Node>,
     label: String,
-    /// Paths below it that were found wrong here.
+    /// The key paths that failed local validation.
     wrong: Vec<String>,
 }
 
-/// All that is wrong with the files.
+/// All errors in the configuration files.
 pub(crate) struct Problems {
     files: Vec<Source>,
     problems: Vec<Problem>,
-    /// Whether objects may be missing from what was read.
+    /// Whether objects may be missing because a file was not read completely.
     is_partial: bool,
     /// The objects of each list, in the order of the request.
     objects: Vec<(&'static str, Vec<Object>)>,
 }
 
 impl Problems {
-    /// Nothing is wrong with these files yet.
     pub(super) fn of(files: Vec<Source>) -> Self {
         Self {
             files,
@@ -61,59 +57,55 @@ impl Problems {
         }
     }
 
-    /// Whether nothing is wrong.
     pub(crate) fn is_empty(&self) -> bool {
         self.problems.is_empty()
     }
 
-    /// How many there are.
     pub(super) fn len(&self) -> usize {
         self.problems.len()
     }
 
-    /// The messages without their places, in the order in which they were found.
+    /// The messages without locations, in the order in which they were found.
     pub(super) fn messages(&self) -> impl Iterator<Item = &str> {
         self.problems.iter().map(|problem| problem.text.as_str())
     }
 
-    /// Notes something wrong at a place.
-    pub(super) fn add(&mut self, place: Place, message: impl Into<String>) {
+    pub(super) fn add(&mut self, location: Place, message: impl Into<String>) {
         self.problems.push(Problem {
-            place: Some(place),
+            place: Some(location),
             text: message.into(),
             is_syntax: false,
         });
     }
 
-    /// Notes where the syntax of a file ends to be YAML; what follows there is not read.
-    pub(super) fn add_syntax(&mut self, place: Place, message: impl Into<String>) {
+    /// Records a syntax error. The rest of the file is not parsed.
+    pub(super) fn add_syntax(&mut self, location: Place, message: impl Into<String>) {
         self.is_partial = true;
         self.problems.push(Problem {
-            place: Some(place),
+            place: Some(location),
             text: message.into(),
             is_syntax: true,
         });
     }
 
-    /// Notes that a file cannot be read.
-    pub(super) fn add_unreadable(&mut self, file: usize, wrong: &Unreadable) {
+    pub(super) fn add_unreadable(&mut self, file: usize, error: &Unreadable) {
         self.is_partial = true;
-        match wrong.place {
+        match error.place {
             Some((line, column)) => {
-                let place = Place { file, line, column };
-                self.add(place, wrong.message.as_str());
+                let location = Place { file, line, column };
+                self.add(location, error.message.as_str());
             }
-            None => self.add_whole(file, &wrong.message),
+            None => self.add_whole(file, &error.message),
         }
     }
 
-    /// Notes something wrong with a file as a whole.
+    /// Records an error about an entire file.
     pub(super) fn add_whole(&mut self, file: usize, message: &str) {
         let name = self.files.get(file).map_or("", |file| &file.name);
         self.add_general(format!("{name}: {message}"));
     }
 
-    /// Notes something wrong that has no place.
+    /// Records an error without a location.
     pub(super) fn add_general(&mut self, text: String) {
         self.problems.push(Problem {
             place: None,
@@ -122,24 +114,24 @@ impl Problems {
         });
     }
 
-    /// Where a place is, for people.
-    pub(super) fn at(&self, place: Place) -> String {
-        let file = self.files.get(place.file).map_or("", |file| &file.name);
-        format!("{file}:{}:{}", place.line, place.column)
+    /// Formats a location as `FILE:LINE:COLUMN`.
+    pub(super) fn at(&self, location: Place) -> String {
+        let file = self.files.get(location.file).map_or("", |file| &file.name);
+        format!("{file}:{}:{}", location.line, location.column)
     }
 
-    /// The next object of a list of the request, with the paths below it that were found wrong.
+    /// Registers the next object of a list in the request, with its invalid key paths.
     pub(super) fn object(
         &mut self,
         list: &'static str,
         node: &Rc<Node>,
         label: String,
-        wrong: Vec<String>,
+        invalid_paths: Vec<String>,
     ) {
         let object = Object {
             node: Rc::clone(node),
             label,
-            wrong,
+            wrong: invalid_paths,
         };
         match self.objects.iter_mut().find(|(name, _)| *name == list) {
             Some((_, objects)) => objects.push(object),
@@ -147,11 +139,11 @@ impl Problems {
         }
     }
 
-    /// Takes what the coordinator found wrong, save what only follows from what was found here.
+    /// Adds the coordinator's errors, except those caused by errors that were found locally.
     pub(crate) fn take_coordinators(&mut self, problems: Vec<v1::ConfigProblem>) {
         for problem in problems {
-            // It may stand where reading ended.
-            let is_missing = |said: &str| problem.message.contains(said);
+            // The missing object may be defined in a part that was not read.
+            let is_missing = |phrase: &str| problem.message.contains(phrase);
             if self.is_partial
                 && ["does not exist", "there is no "]
                     .into_iter()
@@ -164,11 +156,11 @@ impl Problems {
                 Spelling::of_remedy(&problem.remedy),
             ) {
                 ("", _) => problem.message.clone(),
-                // A schedule is ready to be copied, which flags are not here.
+                // Convert a suggested schedule from flags to keys, so that it can be pasted.
                 (_, Some(spelling)) => format!("{}; use {}", problem.message, spelling.keys()),
                 (remedy, None) => format!("{}; {remedy}", problem.message),
             };
-            // What stands for a stored secret has another word here.
+            // Files use `keep` instead of the API's secret mask.
             let mut text = match problem.field.ends_with("http.url") {
                 true => text,
                 false => text.replace("`…`", "`keep`"),
@@ -199,7 +191,7 @@ impl Problems {
         }
     }
 
-    /// The object that a path such as `monitors[3].http.url` names, and the path below it.
+    /// Splits a path such as `monitors[3].http.url` into the object and the path within it.
     fn find<'a>(&self, path: &'a str) -> Option<(&Object, &'a str)> {
         let (list, rest) = path.split_once('[')?;
         let (index, field) = rest.split_once(']')?;
@@ -208,7 +200,7 @@ impl Problems {
         Some((object, field.trim_start_matches('.')))
     }
 
-    /// All of it, a line each, in the order of the files.
+    /// One line per error, in file order.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut sorted: Vec<&Problem> = self.problems.iter().collect();
         sorted.sort_by_key(|problem| problem.place);
@@ -218,17 +210,17 @@ impl Problems {
             .map(|f| f.text.lines().collect())
             .collect();
         let line = |problem: &&Problem| match problem.place {
-            Some(place) => {
-                let lines = texts.get(place.file).map_or(&[][..], Vec::as_slice);
-                let cause = problem.template(place, lines);
-                let cause = cause.or_else(|| problem.lookalike(place, lines));
+            Some(location) => {
+                let lines = texts.get(location.file).map_or(&[][..], Vec::as_slice);
+                let cause = problem.template(location, lines);
+                let cause = cause.or_else(|| problem.lookalike(location, lines));
                 let cause = cause.unwrap_or_default();
-                format!("{}: {}{cause}", self.at(place), problem.text)
+                format!("{}: {}{cause}", self.at(location), problem.text)
             }
             None => problem.text.clone(),
         };
         let mut lines: Vec<String> = sorted.iter().map(line).collect();
-        // What an alias repeats is wrong once.
+        // Report an error only once, even if aliases repeat it.
         lines.dedup();
         if lines.len() > SHOWN_MAX {
             let more = lines.len() - SHOWN_MAX;
@@ -240,26 +232,26 @@ impl Problems {
 }
 
 impl Problem {
-    /// The line that is probably why: one of a template, whose values were never put in.
-    fn template(&self, place: Place, lines: &[&str]) -> Option<String> {
+    /// A hint if the likely cause is an unrendered template.
+    fn template(&self, location: Place, lines: &[&str]) -> Option<String> {
         let is_template = |line: usize| {
             let text = lines.get(line.checked_sub(1)?).map(|line| code(line))?;
             let marks = ["{{", "{%", "<%"];
             marks.iter().any(|mark| text.contains(mark)).then_some(line)
         };
         let first = match self.is_syntax {
-            true => place.line.saturating_sub(CAUSE_WITHIN),
-            false => place.line,
+            true => location.line.saturating_sub(CAUSE_WITHIN),
+            false => location.line,
         };
-        let line = (first..=place.line).rev().find_map(is_template)?;
+        let line = (first..=location.line).rev().find_map(is_template)?;
         Some(format!(
             "; line {line} looks like an unrendered template: render it first"
         ))
     }
 
-    /// The character that is probably why: one that looks like another, or like none.
-    fn lookalike(&self, place: Place, lines: &[&str]) -> Option<String> {
-        // Some messages name it themselves.
+    /// A hint if the likely cause is a lookalike or invisible character.
+    fn lookalike(&self, location: Place, lines: &[&str]) -> Option<String> {
+        // Some messages already identify the character.
         if self.text.contains("(U+") {
             return None;
         }
@@ -272,19 +264,19 @@ impl Problem {
             Some((line, text[..from].chars().count() + at + 1, one))
         };
         let (line, column, one) = if self.is_syntax {
-            let first = place.line.saturating_sub(CAUSE_WITHIN);
-            (first..=place.line).rev().find_map(|line| found(line, 0))?
+            let first = location.line.saturating_sub(CAUSE_WITHIN);
+            (first..=location.line).rev().find_map(|line| found(line, 0))?
         } else {
-            let mut characters = lines.get(place.line.checked_sub(1)?)?.char_indices();
-            let (from, _) = characters.nth(place.column.checked_sub(1)?)?;
-            found(place.line, from)?
+            let mut characters = lines.get(location.line.checked_sub(1)?)?.char_indices();
+            let (from, _) = characters.nth(location.column.checked_sub(1)?)?;
+            found(location.line, from)?
         };
         let remedy = one.remedy();
         Some(format!("; found {one} at {line}:{column}: {remedy}"))
     }
 }
 
-/// A line without the comment behind it.
+/// Strips the comment from a line.
 fn code(line: &str) -> &str {
     if line.trim_start().starts_with('#') {
         return "";
@@ -293,11 +285,11 @@ fn code(line: &str) -> &str {
 }
 
 impl Object {
-    /// Whether what was found wrong here is why the coordinator says this.
+    /// Whether a local error is the cause of this error from the coordinator.
     fn explains(&self, path: &str, message: &str) -> bool {
         let field = path.split_once("].").map_or("", |(_, field)| field);
         let below = |a: &str, b: &str| a == b || a.starts_with(&format!("{b}."));
-        // A kind, or a schedule, that is misspelled is one that is missing.
+        // The coordinator reports a misspelled type or schedule as missing.
         let kind_missing = [
             "needs a check type",
             "needs a type",
@@ -309,11 +301,11 @@ impl Object {
         .any(|missing| message.contains(missing));
         self.wrong
             .iter()
-            .any(|wrong| below(field, wrong) || below(wrong, field) || kind_missing)
+            .any(|invalid| below(field, invalid) || below(invalid, field) || kind_missing)
     }
 }
 
-/// Whether a field still has a variable in it that is not set. That was said already.
+/// Whether a field contains an unset variable, which has already been reported.
 fn lacks_variable(object: &Rc<Node>, path: &str, message: &str) -> bool {
     matches!(
         &node_of(object, path, message).value,
@@ -321,12 +313,11 @@ fn lacks_variable(object: &Rc<Node>, path: &str, message: &str) -> bool {
     )
 }
 
-/// The place of a field.
 fn place_of(object: &Rc<Node>, path: &str, message: &str) -> Place {
     node_of(object, path, message).place
 }
 
-/// The value of a field: as far as the path leads, and of a list the item that is meant.
+/// The deepest node on `path`. For a list, returns the item that `message` quotes.
 fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
     let mut node = object;
     for part in path.split('.') {
@@ -343,7 +334,7 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
         };
         match named(entries) {
             Some(at) => node = &entries[at].value,
-            // Matchers of routes lie one level deeper than the coordinator names them.
+            // Route matchers are nested under `match`, which the coordinator's paths omit.
             None => match entries.iter().find(|entry| entry.key == "match") {
                 Some(matcher) => {
                     node = &matcher.value;
@@ -372,14 +363,14 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
     .unwrap_or(node)
 }
 
-/// Whether an item is an entry of a status page with a name that a message repeats.
+/// Whether `item` is a status page entry whose name `message` quotes.
 fn shows(item: &Node, message: &str) -> bool {
     let parts = EntryParts::of(item.text().unwrap_or_default());
     let mut names = [Some(parts.name), parts.public].into_iter().flatten();
     names.any(|name| !name.is_empty() && message.contains(&format!("`{name}`")))
 }
 
-/// The text that a message repeats.
+/// Finds the scalar that `message` quotes.
 fn meant<'a>(node: &'a Node, message: &str) -> Option<&'a Node> {
     match &node.value {
         Value::Scalar { text, .. } => message.contains(&format!("`{text}`")).then_some(node),

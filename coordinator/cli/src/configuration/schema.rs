@@ -1,5 +1,5 @@
-//! The JSON Schema of configuration files, made of the tables of keys: editors complete and check
-//! by it.
+//! Generates the JSON Schema of configuration files from the key tables, for completion and
+//! validation in editors.
 
 use serde_json::{Map, Value, json};
 use vigilmon_common::notify::channel::event;
@@ -10,7 +10,6 @@ use vigilmon_proto::keys::{
 
 use super::check::APART;
 
-/// The schema.
 pub(crate) fn schema() -> Value {
     let items = [
         table(&REGION),
@@ -33,7 +32,7 @@ pub(crate) fn schema() -> Value {
         "type": "object",
         "properties": Value::Object(lists.collect()),
         "additionalProperties": false,
-        // Left alone: a place for anchors.
+        // Extension keys are ignored, so they can hold YAML anchors.
         "patternProperties": { format!("^{APART}"): true },
     })
 }
@@ -84,7 +83,7 @@ fn property<M: Default>(key: &Key<M>) -> Value {
 }
 
 fn value<M: Default>(value: &ValueType<M>) -> Value {
-    // Where a text is wanted, a number or a truth without quotes is taken as its text.
+    // An unquoted number or boolean is accepted as a string.
     let text = || json!({ "type": ["string", "number", "boolean"] });
     let duration = || json!({ "type": "string", "pattern": DURATION });
     let variable = || json!({ "type": "string", "pattern": VARIABLE });
@@ -133,7 +132,7 @@ fn value<M: Default>(value: &ValueType<M>) -> Value {
     }
 }
 
-/// Words, those that look like numbers also without quotes.
+/// An enum schema. Numeric choices are also valid without quotes.
 fn words_of(words: &[&str]) -> Value {
     let mut values: Vec<Value> = words.iter().map(|word| json!(word)).collect();
     values.extend(
@@ -144,6 +143,6 @@ fn words_of(words: &[&str]) -> Value {
     json!({ "enum": values })
 }
 
-/// Durations, or a variable that stands for one.
+/// Matches a duration or a variable.
 const DURATION: &str = r"^(0|([0-9]+(ms|s|m|h|d))+)$|\$\{";
 const VARIABLE: &str = r"\$\{";

@@ -1,8 +1,8 @@
-//! YAML as a tree that knows the place of everything in it.
+//! Parses YAML into a tree with source locations.
 //!
-//! Scalars keep their text: what `200` or `30s` is, the key that it belongs to decides. Aliases
-//! share what they repeat, and count as if they did not: a file that would grow beyond bounds is
-//! refused, however small it is. Variables are put into texts here, after parsing.
+//! Scalars remain strings, because the key determines the type of `200` or `30s`. Aliases share
+//! their nodes but count as copies, so even a small file is rejected if it expands beyond the
+//! limits. Variables are expanded here, after parsing.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -14,21 +14,21 @@ use super::environment::expand;
 use super::export::Document;
 use super::problems::Problems;
 
-/// How deep maps and lists may lie in each other.
+/// The maximum nesting depth of maps and lists.
 const DEPTH_MAX: usize = 32;
-/// Most values of one document, those that aliases repeat included.
+/// The maximum number of values in a document, after expanding aliases.
 const NODES_MAX: u64 = 2_000_000;
 /// Limit on the size of all files after expanding aliases and variables. It is four times the largest
 /// request, because keys and `NODE_BYTES` count here.
 const EXPANDED_BYTES_MAX: usize = 4 * vigilmon_proto::limits::CONFIGURATION_MAX;
 /// Counted for each value in addition to its text, because empty values use memory too.
 const NODE_BYTES: usize = 16;
-/// What stands for nothing where it has no quotes.
+/// The unquoted spellings of null.
 const NULLS: [&str; 5] = ["", "~", "null", "Null", "NULL"];
-/// The key that takes in another map.
+/// The YAML merge key.
 const MERGE: &str = "<<";
 
-/// Whose rules a file follows.
+/// The parsing rules for a file.
 #[derive(Clone, Copy)]
 pub(super) enum Dialect<'a> {
     /// Variables are expanded with this function. Tags and duplicate keys are errors.
@@ -38,23 +38,21 @@ pub(super) enum Dialect<'a> {
     Foreign,
 }
 
-/// A place in a file.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Place {
-    /// Which file.
+    /// The index of the file.
     pub(super) file: usize,
-    /// From 1.
+    /// 1-based.
     pub(super) line: usize,
-    /// From 1.
+    /// 1-based.
     pub(super) column: usize,
 }
 
-/// A value and its place.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(super) place: Place,
     pub(crate) value: Value,
-    /// How many values it is, aliases followed.
+    /// The number of values after expanding aliases.
     weight: u64,
     /// Its size after expanding aliases and variables.
     bytes: usize,
@@ -82,20 +80,17 @@ impl ExpandedSize {
     }
 }
 
-/// A value.
 #[derive(Debug)]
 pub(crate) enum Value {
-    /// Nothing: `key:`, `~` or `null`.
+    /// `key:`, `~` or `null`.
     Null,
-    /// A text; `expanded` where a variable is in it.
+    /// `expanded` is set if variables were substituted.
     Scalar { text: String, expanded: bool },
-    /// A list.
     List(Vec<Rc<Node>>),
-    /// A map, in its order, each key once.
+    /// Ordered, with unique keys.
     Map(Vec<Entry>),
 }
 
-/// A key with its value.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) key: String,
@@ -104,9 +99,9 @@ pub(crate) struct Entry {
 }
 
 impl Node {
-    /// The tree that parsing a document would produce, without places or variables.
+    /// The tree that parsing a document would produce, without locations or variables.
     pub(super) fn of(document: &Document) -> Rc<Self> {
-        let place = Place {
+        let location = Place {
             file: 0,
             line: 1,
             column: 1,
@@ -121,26 +116,25 @@ impl Node {
                 scalar(unescaped.unwrap_or_else(|| text.clone()))
             }
             Document::Number(number) => scalar(number.to_string()),
-            Document::Truth(truth) => scalar(truth.to_string()),
+            Document::Truth(boolean) => scalar(boolean.to_string()),
             Document::List(items) => Value::List(items.iter().map(Self::of).collect()),
             Document::Map(entries) => {
                 let entry = |(key, value): &(String, Document)| Entry {
                     key: key.clone(),
-                    place,
+                    place: location,
                     value: Self::of(value),
                 };
                 Value::Map(entries.iter().map(entry).collect())
             }
         };
         Rc::new(Self {
-            place,
+            place: location,
             value,
             weight: 0,
             bytes: 0,
         })
     }
 
-    /// The value of a key.
     pub(super) fn get(&self, key: &str) -> Option<&Rc<Node>> {
         let Value::Map(entries) = &self.value else {
             return None;
@@ -149,7 +143,8 @@ impl Node {
         found.map(|entry| &entry.value)
     }
 
-    /// Whether it is one item where a list of them is due: items have a name, a destination or a start.
+    /// Whether this map is a single item in place of a list. Items have a name, a destination or a
+    /// start time.
     pub(super) fn is_item(&self) -> bool {
         ["name", "to", "at", "cron"]
             .iter()
@@ -165,7 +160,7 @@ impl Node {
     }
 }
 
-/// Parses a file into its documents. What is wrong is noted; after a wrong syntax nothing follows.
+/// Parses a file into documents, and records errors in `problems`. Stops at a syntax error.
 pub(super) fn parse(
     file: usize,
     text: &str,
@@ -187,20 +182,20 @@ pub(super) fn parse(
         let (event, span) = match event {
             Ok(event) => event,
             Err(error) => {
-                let place = Place {
+                let location = Place {
                     file,
                     line: error.marker().line(),
                     column: error.marker().col() + 1,
                 };
                 builder
                     .problems
-                    .add_syntax(place, format!("invalid YAML: {}", error.info()));
+                    .add_syntax(location, format!("invalid YAML: {}", error.info()));
                 break;
             }
         };
-        let place = builder.place(&span);
-        if let Err(message) = builder.on(event, place) {
-            builder.problems.add_syntax(place, message);
+        let location = builder.place(&span);
+        if let Err(message) = builder.on(event, location) {
+            builder.problems.add_syntax(location, message);
             break;
         }
     }
@@ -242,7 +237,7 @@ impl Builder<'_> {
         }
     }
 
-    fn on(&mut self, event: Event<'_>, place: Place) -> Result<(), String> {
+    fn on(&mut self, event: Event<'_>, location: Place) -> Result<(), String> {
         match event {
             Event::DocumentStart(..) => {
                 self.anchors.clear();
@@ -251,9 +246,9 @@ impl Builder<'_> {
             Event::Scalar(text, style, anchor, tag) => {
                 if tag.is_some() && matches!(self.dialect, Dialect::Vigilmon(_)) {
                     self.problems
-                        .add(place, "YAML tags are not supported; remove the tag, or quote a value that starts with `!`");
+                        .add(location, "YAML tags are not supported; remove the tag, or quote a value that starts with `!`");
                 }
-                self.scalar(&text, style, anchor, place)?;
+                self.scalar(&text, style, anchor, location)?;
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
@@ -263,12 +258,12 @@ impl Builder<'_> {
                 self.attach(node, weight)?;
             }
             Event::SequenceStart(_, anchor, _) => self.open(Open::List {
-                place,
+                place: location,
                 anchor,
                 items: Vec::new(),
             })?,
             Event::MappingStart(_, anchor, _) => self.open(Open::Map {
-                place,
+                place: location,
                 anchor,
                 entries: Vec::new(),
                 key: None,
@@ -284,13 +279,13 @@ impl Builder<'_> {
         text: &str,
         style: ScalarStyle,
         anchor: usize,
-        place: Place,
+        location: Place,
     ) -> Result<(), String> {
         self.size.add(text.len())?;
         if let Some(Open::Map { key, .. }) = self.open.last_mut()
             && key.is_none()
         {
-            *key = Some((text.to_owned(), place));
+            *key = Some((text.to_owned(), location));
             return Ok(());
         }
         let is_null = style == ScalarStyle::Plain && NULLS.contains(&text);
@@ -314,14 +309,14 @@ impl Builder<'_> {
                 expanded: false,
             },
             Err(message) => {
-                self.problems.add(place, message);
+                self.problems.add(location, message);
                 Value::Scalar {
                     text: text.to_owned(),
                     expanded: false,
                 }
             }
         };
-        self.finish(place, anchor, value, 1)
+        self.finish(location, anchor, value, 1)
     }
 
     fn open(&mut self, one: Open) -> Result<(), String> {
@@ -338,17 +333,17 @@ impl Builder<'_> {
     fn close(&mut self) -> Result<(), String> {
         match self.open.pop() {
             Some(Open::List {
-                place,
+                place: location,
                 anchor,
                 items,
             }) => {
                 let weight = items
                     .iter()
                     .fold(1, |sum: u64, item| sum.saturating_add(item.weight));
-                self.finish(place, anchor, Value::List(items), weight)
+                self.finish(location, anchor, Value::List(items), weight)
             }
             Some(Open::Map {
-                place,
+                place: location,
                 anchor,
                 entries,
                 ..
@@ -356,7 +351,7 @@ impl Builder<'_> {
                 let entries = self.merged(entries);
                 let weight = |sum: u64, entry: &Entry| sum.saturating_add(entry.value.weight + 1);
                 let weight = entries.iter().fold(1, weight);
-                self.finish(place, anchor, Value::Map(entries), weight)
+                self.finish(location, anchor, Value::Map(entries), weight)
             }
             None => Ok(()),
         }
@@ -364,7 +359,7 @@ impl Builder<'_> {
 
     fn finish(
         &mut self,
-        place: Place,
+        location: Place,
         anchor: usize,
         value: Value,
         weight: u64,
@@ -380,7 +375,7 @@ impl Builder<'_> {
                 .sum(),
         };
         let node = Rc::new(Node {
-            place,
+            place: location,
             value,
             weight,
             bytes: NODE_BYTES + content,
@@ -388,7 +383,7 @@ impl Builder<'_> {
         if anchor > 0 {
             self.anchors.insert(anchor, Rc::clone(&node));
         }
-        // What lies in a list or map was counted when it was attached there.
+        // The children were counted when they were attached.
         self.attach(node, 1)
     }
 
@@ -402,9 +397,9 @@ impl Builder<'_> {
         match self.open.last_mut() {
             Some(Open::List { items, .. }) => items.push(node),
             Some(Open::Map { entries, key, .. }) => match key.take() {
-                Some((key, place)) => entries.push(Entry {
+                Some((key, location)) => entries.push(Entry {
                     key,
-                    place,
+                    place: location,
                     value: node,
                 }),
                 None => return Err("a key must be a string".to_owned()),
@@ -414,19 +409,19 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// Each key once, and what `<<` takes in behind what is given.
-    fn merged(&mut self, given: Vec<Entry>) -> Vec<Entry> {
-        let mut entries: Vec<Entry> = Vec::with_capacity(given.len());
+    /// Removes duplicate keys and resolves `<<`. Explicit keys override merged ones.
+    fn merged(&mut self, explicit: Vec<Entry>) -> Vec<Entry> {
+        let mut entries: Vec<Entry> = Vec::with_capacity(explicit.len());
         let mut positions: HashMap<String, usize> = HashMap::new();
-        let mut taken_in = Vec::new();
-        for entry in given {
+        let mut inherited = Vec::new();
+        for entry in explicit {
             if entry.key == MERGE {
                 match &entry.value.value {
-                    Value::Map(more) => taken_in.extend(more.iter().cloned()),
+                    Value::Map(more) => inherited.extend(more.iter().cloned()),
                     Value::List(maps) => {
                         for map in maps {
                             if let Value::Map(more) = &map.value {
-                                taken_in.extend(more.iter().cloned());
+                                inherited.extend(more.iter().cloned());
                             }
                         }
                     }
@@ -454,7 +449,7 @@ impl Builder<'_> {
                 }
             }
         }
-        for entry in taken_in {
+        for entry in inherited {
             if positions.insert(entry.key.clone(), entries.len()).is_none() {
                 entries.push(entry);
             }

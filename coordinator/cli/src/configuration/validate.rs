@@ -113,9 +113,9 @@ fn collect<T>(result: Result<T, Problems>, problems: &mut Problems) {
     }
 }
 
-fn check_channel(given: &v1::Channel, problems: &mut Problems) {
-    Zone::parse(&given.time_zone, problems);
-    match &given.kind {
+fn check_channel(input: &v1::Channel, problems: &mut Problems) {
+    Zone::parse(&input.time_zone, problems);
+    match &input.kind {
         Some(Kind::Webhook(webhook)) => check_webhook(webhook, problems),
         Some(Kind::Email(email)) => check_recipients(&email.to, problems),
         Some(other) => {
@@ -141,12 +141,12 @@ fn check_webhook(webhook: &v1::WebhookChannel, problems: &mut Problems) {
     }
 }
 
-fn check_service(given: &v1::ServiceChannel, problems: &mut Problems) {
-    let Some(service) = Service::named(&given.name) else {
+fn check_service(input: &v1::ServiceChannel, problems: &mut Problems) {
+    let Some(service) = Service::named(&input.name) else {
         return;
     };
     let mut settings = Settings::default();
-    for (name, value) in &given.settings {
+    for (name, value) in &input.settings {
         if name == URL && !value.is_empty() {
             check_url(service.name, value, problems);
             settings.set(name, &service::pasted_url(value));
@@ -164,8 +164,8 @@ fn check_url(kind: &str, text: &str, problems: &mut Problems) {
     if !is_http || text.len() > URL_MAX {
         let remedy = format!("use an http:// or https:// URL of at most {URL_MAX} bytes");
         problems.add(field, "is not a valid URL", remedy);
-    } else if let Some(wrong) = service::misplaced(kind, &text) {
-        problems.add(field, wrong.message, wrong.remedy);
+    } else if let Some(problem) = service::misplaced(kind, &text) {
+        problems.add(field, problem.message, problem.remedy);
     }
 }
 

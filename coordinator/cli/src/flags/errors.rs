@@ -1,30 +1,28 @@
-//! What is wrong with flags that the coordinator never sees, said together with what it finds.
+//! Collects flag errors that the CLI detects, and reports them together with the coordinator's.
 //!
-//! Some flags are read here: a word that is no severity, a label without `=`, a file that is not
-//! there. They are left out of what is wanted, and the coordinator is asked for a plan of the rest,
-//! which changes nothing: so nobody mends one flag to hear of the next.
+//! Examples are an unknown severity, a label without `=` and a missing file. The invalid flags are
+//! omitted, and the coordinator validates the rest in a plan, which changes nothing. The user thus
+//! sees all errors in one run.
 
 use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 
-/// What was found so far.
 #[derive(Debug, Default)]
 pub(crate) struct FlagErrors(Vec<Failure>);
 
 impl FlagErrors {
-    /// Notes what cannot be read, and goes on without it.
+    /// Records an error and returns `None`, so that parsing can continue.
     pub(crate) fn note<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
         read.map_err(|failure| self.0.push(failure)).ok()
     }
 
-    /// Whether nothing is.
     pub(crate) const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The value where nothing is wrong, else all of it.
+    /// Returns `value` if there are no errors, and otherwise all errors as one failure.
     pub(crate) fn or<T>(self, value: T) -> Result<T, Failure> {
         if self.is_empty() {
             Ok(value)
@@ -33,14 +31,14 @@ impl FlagErrors {
         }
     }
 
-    /// All of it, and what the coordinator finds wrong with the rest.
+    /// Combines these errors with those that the coordinator finds in `rest`.
     pub(crate) async fn with(mut self, rest: v1::Configuration, client: &Client) -> Failure {
         let request = v1::PlanRequest {
             project: client.project.clone(),
             configuration: Some(rest),
             prune: None,
         };
-        // Where it answers nothing, what was found here is still so.
+        // If the request fails, still report the local errors.
         if let Ok(plan) = client.configuration().plan(request).await {
             let problems = plan.into_inner().problems;
             self.0.extend(problems.iter().map(of_coordinator));
@@ -60,7 +58,7 @@ impl FlagErrors {
             let count = all.messages.len() + one.messages.len();
             all.messages.extend(one.messages);
             all.remedies.extend(one.remedies);
-            // What one says for all of its messages follows the last of them.
+            // A failure's hint becomes the remedy of its last message.
             all.remedies.resize(count, String::new());
             if let Some(last) = all.remedies.last_mut().filter(|_| !one.hint.is_empty()) {
                 *last = one.hint;
@@ -70,7 +68,8 @@ impl FlagErrors {
     }
 }
 
-/// Of the one object that was planned: `heartbeats[0].grace` is what `--grace` sets.
+/// Reports a problem of the plan's only object under its flag: `heartbeats[0].grace` becomes
+/// `--grace`.
 fn of_coordinator(problem: &v1::ConfigProblem) -> Failure {
     let (_, field) = problem.field.split_once("].").unwrap_or_default();
     Failure::of_field(field, &problem.message, &problem.remedy)

@@ -107,8 +107,8 @@ impl From<u32> for Document {
 }
 
 impl From<bool> for Document {
-    fn from(truth: bool) -> Self {
-        Self::Truth(truth)
+    fn from(value: bool) -> Self {
+        Self::Truth(value)
     }
 }
 

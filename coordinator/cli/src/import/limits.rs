@@ -14,11 +14,11 @@ const COUNT_MAX: u32 = 255;
 
 pub(super) fn apply(monitor: &mut Object) {
     clamp_durations(monitor);
-    if let Some(given) = duration(&monitor.fields, "down_after").filter(|it| *it > DOWN_AFTER_MAX) {
+    if let Some(original) = duration(&monitor.fields, "down_after").filter(|it| *it > DOWN_AFTER_MAX) {
         monitor.fields.set("down_after", DOWN_AFTER_MAX);
-        let (limit, given) = (format(DOWN_AFTER_MAX), format(given));
+        let (limit, original) = (format(DOWN_AFTER_MAX), format(original));
         monitor.warn(format!(
-            "`down_after` is {limit} instead of {given}, because that is the maximum"
+            "`down_after` is {limit} instead of {original}, because that is the maximum"
         ));
     }
     for key in ["failures", "successes"] {
@@ -32,28 +32,28 @@ pub(super) fn apply(monitor: &mut Object) {
 }
 
 fn clamp_durations(monitor: &mut Object) {
-    let given = match duration(&monitor.fields, "every") {
+    let original = match duration(&monitor.fields, "every") {
         Some(every) => every,
         // A variable can have any value.
         None if monitor.fields.has("every") => INTERVAL_MAX,
         None => INTERVAL_DEFAULT,
     };
-    let every = given.clamp(INTERVAL_MIN, INTERVAL_MAX);
-    if every != given {
+    let every = original.clamp(INTERVAL_MIN, INTERVAL_MAX);
+    if every != original {
         monitor.fields.set("every", every);
         monitor.warn(format!(
             "the interval is {} instead of {}, because it must be between {} and {}",
             format(every),
-            format(given),
+            format(original),
             format(INTERVAL_MIN),
             format(INTERVAL_MAX)
         ));
     }
-    let Some(given) = duration(&monitor.fields, "timeout") else {
+    let Some(original) = duration(&monitor.fields, "timeout") else {
         return;
     };
-    let timeout = given.clamp(TIMEOUT_MIN, every);
-    let reason = match given.cmp(&timeout) {
+    let timeout = original.clamp(TIMEOUT_MIN, every);
+    let reason = match original.cmp(&timeout) {
         std::cmp::Ordering::Equal => return,
         std::cmp::Ordering::Less => "which is the minimum",
         std::cmp::Ordering::Greater => {
@@ -61,9 +61,9 @@ fn clamp_durations(monitor: &mut Object) {
         }
     };
     monitor.fields.set("timeout", timeout);
-    let (timeout, given) = (format(timeout), format(given));
+    let (timeout, original) = (format(timeout), format(original));
     monitor.warn(format!(
-        "the timeout is {timeout} instead of {given}, {reason}"
+        "the timeout is {timeout} instead of {original}, {reason}"
     ));
 }
 
@@ -76,12 +76,12 @@ pub(super) fn duration(fields: &Fields, key: &str) -> Option<Duration> {
 
 /// Returns a warning if it changes the value.
 fn clamp_count(fields: &mut Fields, key: &str, min: u32, max: u32) -> Option<String> {
-    let Some(&Document::Number(given)) = fields.get(key) else {
+    let Some(&Document::Number(original)) = fields.get(key) else {
         return None;
     };
-    let count = given.clamp(min, max);
+    let count = original.clamp(min, max);
     fields.set(key, count);
-    (count != given).then(|| {
-        format!("`{key}` is {count} instead of {given}, because it must be between {min} and {max}")
+    (count != original).then(|| {
+        format!("`{key}` is {count} instead of {original}, because it must be between {min} and {max}")
     })
 }

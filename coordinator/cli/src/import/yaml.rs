@@ -1,4 +1,4 @@
-//! Writes YAML in the style of a person, with comments, which serializers do not support.
+//! Writes human-friendly YAML with comments, which serializers do not support.
 
 use std::fmt::Write;
 
@@ -95,7 +95,7 @@ fn scalar(out: &mut String, value: &Document, is_in_flow: bool) {
     match value {
         Document::Text(text) => string(out, text, is_in_flow),
         Document::Number(number) => out.push_str(&number.to_string()),
-        Document::Truth(truth) => out.push_str(if *truth { "true" } else { "false" }),
+        Document::Truth(boolean) => out.push_str(if *boolean { "true" } else { "false" }),
         Document::List(_) | Document::Map(_) => {}
     }
 }

@@ -5,41 +5,40 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::format;
 
-/// Blanks between two columns.
+/// The number of spaces between columns.
 pub(crate) const GAP: u16 = 2;
-/// At the end of a column's head: its cells may be shortened.
+/// A header suffix that allows the column to shrink.
 const GIVES_WAY: char = '…';
-/// What a column keeps however narrow the terminal is.
+/// Columns never shrink below this width.
 const KEPT_MIN: usize = 8;
-/// Below this there is no room for two ends: only the start is kept.
+/// Below this width, a shortened cell keeps only its start.
 const BOTH_ENDS_MIN: usize = 20;
 
-/// Whether rows fit on lines of `width` as they are.
-pub(super) fn fits<const N: usize>(head: &[&str; N], rows: &[[String; N]], width: usize) -> bool {
-    let head = head.map(|text| text.trim_end_matches(GIVES_WAY));
-    needed(&widths(&head, rows)) <= width
+/// Whether the rows fit in `width` without shortening.
+pub(super) fn fits<const N: usize>(header: &[&str; N], rows: &[[String; N]], width: usize) -> bool {
+    let header = header.map(|text| text.trim_end_matches(GIVES_WAY));
+    needed(&widths(&header, rows)) <= width
 }
 
-fn widths<const N: usize>(head: &[impl AsRef<str>; N], rows: &[[String; N]]) -> [usize; N] {
+fn widths<const N: usize>(header: &[impl AsRef<str>; N], rows: &[[String; N]]) -> [usize; N] {
     std::array::from_fn(|column| {
         let cells = rows.iter().map(|row| columns(&row[column]));
-        let head = columns(head[column].as_ref());
-        cells.chain([head]).max().unwrap_or(0)
+        let header = columns(header[column].as_ref());
+        cells.chain([header]).max().unwrap_or(0)
     })
 }
 
-/// How wide a line is with columns of these widths.
 fn needed<const N: usize>(widths: &[usize; N]) -> usize {
     widths.iter().sum::<usize>() + usize::from(GAP) * N.saturating_sub(1)
 }
 
-/// Shortens cells so that each row is at most `width` wide, where that can be.
+/// Shortens cells so that each row fits in `width`, if possible.
 pub(super) fn fit<const N: usize>(
-    head: [&str; N],
+    header: [&str; N],
     mut rows: Vec<[String; N]>,
     width: usize,
 ) -> ([String; N], Vec<[String; N]>) {
-    let (head, widths) = narrowed(head, &rows, width);
+    let (header, widths) = narrowed(header, &rows, width);
     for row in &mut rows {
         for (cell, &width) in row.iter_mut().zip(&widths) {
             if columns(cell) > width {
@@ -47,16 +46,16 @@ pub(super) fn fit<const N: usize>(
             }
         }
     }
-    (head, rows)
+    (header, rows)
 }
 
-/// As [`fit`], but nothing is lost: what has no room on a line goes on below it.
+/// Like [`fit`], but wraps cells instead of shortening them.
 pub(super) fn wrap<const N: usize>(
-    head: [&str; N],
+    header: [&str; N],
     rows: Vec<[String; N]>,
     width: usize,
 ) -> ([String; N], Vec<[String; N]>) {
-    let (head, widths) = narrowed(head, &rows, width);
+    let (header, widths) = narrowed(header, &rows, width);
     let lines = rows.into_iter().flat_map(|row| {
         let mut cells: [_; N] =
             std::array::from_fn(|column| wrapped(&row[column], widths[column]).into_iter());
@@ -65,13 +64,13 @@ pub(super) fn wrap<const N: usize>(
             .map(|_| cells.each_mut().map(|cell| cell.next().unwrap_or_default()))
             .collect::<Vec<_>>()
     });
-    (head, lines.collect())
+    (header, lines.collect())
 }
 
 /// The lines of a table, with the columns padded to equal width. A line break in a cell continues in
 /// the same column.
-pub(super) fn aligned<const N: usize>(head: &[String; N], rows: &[[String; N]]) -> Vec<String> {
-    let rows = || std::iter::once(head).chain(rows);
+pub(super) fn aligned<const N: usize>(header: &[String; N], rows: &[[String; N]]) -> Vec<String> {
+    let rows = || std::iter::once(header).chain(rows);
     let widths: [usize; N] = std::array::from_fn(|column| {
         let parts = rows().flat_map(|row| row[column].split('\n'));
         parts.map(columns).fold(1, usize::max)
@@ -94,7 +93,7 @@ pub(super) fn aligned<const N: usize>(head: &[String; N], rows: &[[String; N]]) 
     lines
 }
 
-/// A cell in lines of its column. Only words that are wider than it are broken.
+/// Word-wraps a cell. Only words that are wider than the column are split.
 pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     if columns(text) <= width {
         return vec![text.to_owned()];
@@ -104,7 +103,7 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
         let mut rest = line.as_str();
         while columns(rest) > width {
             let first = beginning(rest, width);
-            // A column is wider than any character: this always gets on.
+            // A column is wider than any character, so the loop makes progress.
             lines.push(first.to_owned());
             rest = &rest[first.len()..];
         }
@@ -113,29 +112,29 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// The heads, and how wide each column is.
+/// Returns the headers without markers, and the column widths after shrinking.
 fn narrowed<const N: usize>(
-    head: [&str; N],
+    header: [&str; N],
     rows: &[[String; N]],
     width: usize,
 ) -> ([String; N], [usize; N]) {
-    let gives_way = head.map(|text| text.ends_with(GIVES_WAY));
-    let head = head.map(|text| text.trim_end_matches(GIVES_WAY).to_owned());
-    let mut widths = widths(&head, rows);
+    let can_shrink = header.map(|text| text.ends_with(GIVES_WAY));
+    let header = header.map(|text| text.trim_end_matches(GIVES_WAY).to_owned());
+    let mut widths = widths(&header, rows);
     while needed(&widths) > width {
-        // The widest gives first, so that short columns stay whole.
+        // Shrink the widest column first, so that narrow ones stay intact.
         let widest = (0..N)
-            .filter(|&column| gives_way[column] && widths[column] > KEPT_MIN)
+            .filter(|&column| can_shrink[column] && widths[column] > KEPT_MIN)
             .max_by_key(|&column| widths[column]);
         match widest {
             Some(column) => widths[column] -= 1,
             None => break,
         }
     }
-    (head, widths)
+    (header, widths)
 }
 
-/// The text with its middle cut out: where a URL begins and what it ends in tell it from others.
+/// Elides the middle of the text, because the start and end distinguish URLs best.
 fn shortened(text: &str, width: usize) -> String {
     let kept = width.saturating_sub(1);
     let tail = if width < BOTH_ENDS_MIN { 0 } else { kept / 3 };
@@ -151,33 +150,33 @@ pub(crate) fn columns(text: &str) -> usize {
     }
 }
 
-/// As much of a text's beginning as has room.
-fn beginning(text: &str, room: usize) -> &str {
-    &text[..fitting(text.chars(), room)]
+/// The longest prefix that fits in `max_width` columns.
+fn beginning(text: &str, max_width: usize) -> &str {
+    &text[..fitting(text.chars(), max_width)]
 }
 
-/// The beginning of a text that is too long, with a mark that says so.
-pub(crate) fn cut(text: &str, room: usize) -> String {
-    if columns(text) <= room {
+/// Truncates text that is too wide, and appends an ellipsis.
+pub(crate) fn cut(text: &str, max_width: usize) -> String {
+    if columns(text) <= max_width {
         return text.to_owned();
     }
-    format!("{}…", beginning(text, room.saturating_sub(1)).trim_end())
+    format!("{}…", beginning(text, max_width.saturating_sub(1)).trim_end())
 }
 
-/// As much of a text's end as has room, without marks whose letter has none.
-fn end(text: &str, room: usize) -> &str {
-    let end = &text[text.len() - fitting(text.chars().rev(), room)..];
+/// The longest suffix that fits in `max_width` columns, without leading combining marks.
+fn end(text: &str, max_width: usize) -> &str {
+    let end = &text[text.len() - fitting(text.chars().rev(), max_width)..];
     end.trim_start_matches(|c| width_of(c) == 0)
 }
 
-/// How many bytes the first of these characters have that have room.
-fn fitting(characters: impl Iterator<Item = char>, room: usize) -> usize {
+/// The length in bytes of the leading characters that fit in `max_width` columns.
+fn fitting(characters: impl Iterator<Item = char>, max_width: usize) -> usize {
     let sum = |(width, bytes): &mut (usize, usize), c: char| {
         (*width, *bytes) = (*width + width_of(c), *bytes + c.len_utf8());
         Some((*width, *bytes))
     };
     let mut all = characters.scan((0, 0), sum);
-    let fitting = all.by_ref().take_while(|(width, _)| *width <= room);
+    let fitting = all.by_ref().take_while(|(width, _)| *width <= max_width);
     fitting.last().map_or(0, |(_, bytes)| bytes)
 }
 
@@ -193,8 +192,8 @@ mod tests {
     fn a_long_target_loses_its_middle_and_nothing_else() {
         let target = "https://payments.example.com/api/v1/checkout/health/ready?x=…";
         let row = ["checkout", "down", target].map(str::to_owned);
-        let (head, rows) = fit(["NAME…", "STATUS", "TARGET…"], vec![row], 60);
-        assert_eq!(head, ["NAME", "STATUS", "TARGET"]);
+        let (header, rows) = fit(["NAME…", "STATUS", "TARGET…"], vec![row], 60);
+        assert_eq!(header, ["NAME", "STATUS", "TARGET"]);
         assert_eq!(rows[0][..2], ["checkout", "down"]);
         assert_eq!(rows[0][2], "https://payments.example.com…lth/ready?x=…");
         let wide: usize = rows[0].iter().map(|cell| columns(cell)).sum();
@@ -224,11 +223,11 @@ mod tests {
 
     #[test]
     fn a_wrapped_table_loses_nothing() {
-        let head = ["ID", "SUBJECT…", "DETAIL…"];
+        let header = ["ID", "SUBJECT…", "DETAIL…"];
         let detail = "answered 452 4.2.2 Mailbox full, try again later";
         let row = || vec![["7", "DOWN: payments-api-in-one-word", detail].map(str::to_owned)];
-        assert_eq!(wrap(head, row(), usize::MAX).1, row());
-        let (_, lines) = wrap(head, row(), 40);
+        assert_eq!(wrap(header, row(), usize::MAX).1, row());
+        let (_, lines) = wrap(header, row(), 40);
         let column = |column: usize, between: &str| {
             let cells = lines.iter().map(|line| line[column].as_str());
             cells

@@ -277,7 +277,7 @@ impl Iterator for PartStream {
     }
 }
 
-/// Parts as they fill.
+/// Splits an export into parts of about `PAGE_BYTES`.
 struct Parts {
     full: VecDeque<v1::Configuration>,
     last: v1::Configuration,
@@ -297,7 +297,7 @@ impl Parts {
         self.with_room(&description).omitted.push(description);
     }
 
-    /// The part that has room for an object.
+    /// Returns the part to add `object` to, starting a new one if the last is full.
     fn with_room(&mut self, object: &impl Message) -> &mut v1::Configuration {
         let bytes = object.encoded_len();
         self.bytes += bytes;

@@ -1,4 +1,5 @@
-//! A plan in words: what is done to which object, and which fields an update changes.
+//! Converts a plan to the steps of a response: the action on each object, and the fields that an
+//! update changes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -20,16 +21,16 @@ use crate::engine::{Configuration, Object, Plan, Save};
 use crate::store::RegionRecord;
 use crate::token;
 
-/// Longest text of one side of a change, in characters.
+/// The maximum length of an old or new value, in characters.
 const TEXT_MAX: usize = 200;
-/// All changes of one answer together, in bytes; steps beyond it are named without them.
+/// The limit on all changes in one response, in bytes. Later steps are listed without changes.
 const CHANGES_MAX: usize = 8 * 1024 * 1024;
-/// What stands for a secret.
+/// The placeholder for a secret.
 const HIDDEN: &str = "…";
 const TOKEN_WARNING: &str = "the new ping token invalidates the current ping URL; to keep a rotated \
                              URL, remove `token` from the configuration";
 
-/// Finds words.
+/// Describes the changes of a plan, with IDs resolved to names.
 pub(super) struct ChangeList {
     channels: BTreeMap<ChannelId, Name>,
     watched: HashMap<MonitorId, Name>,
@@ -37,13 +38,13 @@ pub(super) struct ChangeList {
 }
 
 impl ChangeList {
-    /// ChangeList for a plan that was made on this.
-    pub(super) fn of(on: &Configuration, plan: &Plan) -> Self {
+    /// `current` is the configuration that the plan was computed on.
+    pub(super) fn of(current: &Configuration, plan: &Plan) -> Self {
         let saved = plan.channels.iter().map(|save| &save.now);
-        let all = on.channels.values().chain(saved);
+        let all = current.channels.values().chain(saved);
         Self {
             channels: all.map(|c| (c.id, c.name.clone())).collect(),
-            watched: on
+            watched: current
                 .watched_names()
                 .into_iter()
                 .chain(plan.saved_names())
@@ -52,7 +53,7 @@ impl ChangeList {
         }
     }
 
-    /// What is done, object by object.
+    /// One step per created, updated or deleted object.
     pub(super) fn steps(mut self, plan: &Plan, open: &[Arc<Incident>]) -> Vec<v1::ConfigStep> {
         let mut steps = Vec::new();
         for save in &plan.regions {
@@ -84,9 +85,9 @@ impl ChangeList {
             steps.push(step(Object::Route, &save.now.name, save, changes));
         }
         for save in &plan.monitors {
-            let changes = self.changes(save, |words, monitor| {
-                let mut fields = monitor::fields(&monitor.spec, &|id| words.name(id));
-                fields.push(words.parents(&monitor.spec.depends_on));
+            let changes = self.changes(save, |list, monitor| {
+                let mut fields = monitor::fields(&monitor.spec, &|id| list.name(id));
+                fields.push(list.parents(&monitor.spec.depends_on));
                 fields.push(Field::new("paused", monitor.paused.to_string()));
                 fields
             });
@@ -105,12 +106,12 @@ impl ChangeList {
                 .unwrap_or_default(),
             ..removal(object, name)
         };
-        let gone = plan.gone.iter().map(|gone| &gone.spec.name);
-        steps.extend(gone.map(|name| removal(Object::Monitor, name)));
+        let removed = plan.gone.iter().map(|removed| &removed.spec.name);
+        steps.extend(removed.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {
-            let changes = self.changes(save, |words, heartbeat| {
-                let mut fields = heartbeat::fields(&heartbeat.spec, &|id| words.name(id));
-                fields.push(words.parents(&heartbeat.spec.depends_on));
+            let changes = self.changes(save, |list, heartbeat| {
+                let mut fields = heartbeat::fields(&heartbeat.spec, &|id| list.name(id));
+                fields.push(list.parents(&heartbeat.spec.depends_on));
                 fields.push(Field::new("paused", heartbeat.paused.to_string()));
                 let digest = heartbeat.tokens.first().map(|it| it.digest);
                 fields.push(Field::secret("token", format!("{digest:?}"), HIDDEN));
@@ -127,8 +128,8 @@ impl ChangeList {
             }
             steps.push(step);
         }
-        let gone = plan.gone_heartbeats.iter().map(|gone| &gone.spec.name);
-        steps.extend(gone.map(|name| removal(Object::Heartbeat, name)));
+        let removed = plan.gone_heartbeats.iter().map(|removed| &removed.spec.name);
+        steps.extend(removed.map(|name| removal(Object::Heartbeat, name)));
         for save in &plan.status_pages {
             let changes = self.changes(save, Self::status_page);
             steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
@@ -213,8 +214,8 @@ impl ChangeList {
 
     fn status_page(&self, page: &StatusPage) -> Vec<Field> {
         let wire = status_page_to_wire(page, "", &|id| self.watched.get(&id).cloned());
-        // Two pictures are told apart by their digests.
-        let picture = |logo: &Logo| {
+        // The digest distinguishes different images.
+        let describe_logo = |logo: &Logo| {
             let digest = token::digest(&wire.logo);
             let digest: String = digest[..4].iter().map(|b| format!("{b:02x}")).collect();
             format!("{} {digest}", logo.kind.media_type())
@@ -222,7 +223,7 @@ impl ChangeList {
         vec![
             Field::new("title", wire.title.clone()),
             Field::new("monitors", wire.monitors.join(", ")),
-            Field::new("logo", page.logo.as_ref().map(picture).unwrap_or_default()),
+            Field::new("logo", page.logo.as_ref().map(describe_logo).unwrap_or_default()),
             Field::new("accent", wire.accent.clone()),
             Field::new("language", page.language.as_str()),
             Field::new("host", wire.host.clone()),

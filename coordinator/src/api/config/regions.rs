@@ -19,10 +19,10 @@ pub(crate) async fn reassign_region(
     ctx: &Editor,
     request: v1::ReassignRegionRequest,
 ) -> Result<v1::ReassignRegionResponse> {
-    let on = ctx.configuration();
-    let change = requested_change(&request, &on)?;
+    let current = ctx.configuration();
+    let change = requested_change(&request, &current)?;
     let filter = Filter::asked::<v1::MonitorStatus>(Vec::new(), request.labels)?;
-    let plan = match plan(&change, &filter, &on, ctx.now()) {
+    let plan = match plan(&change, &filter, &current, ctx.now()) {
         Ok(plan) => plan,
         // A status holds only a few problems, so a dry run returns them in the response.
         Err(problems) if request.dry_run => {
@@ -34,7 +34,7 @@ pub(crate) async fn reassign_region(
         Err(problems) => return Err(problems.into()),
     };
     let mut response = v1::ReassignRegionResponse {
-        steps: plan_steps(ctx, &on, &plan),
+        steps: plan_steps(ctx, &current, &plan),
         unchanged: count(plan.unchanged),
         problems: Vec::new(),
     };
@@ -48,12 +48,12 @@ pub(crate) async fn reassign_region(
 
 fn requested_change(
     request: &v1::ReassignRegionRequest,
-    on: &Configuration,
+    current: &Configuration,
 ) -> Result<RegionChange> {
     let existing = |id: &str| {
         let region = Region::parse(id).ok();
         let region = region
-            .filter(|region| on.regions.contains_key(region) || on.shared_regions.contains(region));
+            .filter(|region| current.regions.contains_key(region) || current.shared_regions.contains(region));
         region.ok_or_else(|| error::not_found(Object::Region, id))
     };
     match (request.old_region.as_str(), request.new_region.as_str()) {
@@ -78,16 +78,16 @@ fn requested_change(
 fn plan(
     change: &RegionChange,
     filter: &Filter,
-    on: &Configuration,
+    current: &Configuration,
     now: Time,
 ) -> Result<Plan, Problems> {
     let mut plan = Plan {
-        etag: on.etag.clone(),
+        etag: current.etag.clone(),
         audit_detail: Some(change.to_string()),
         ..Plan::default()
     };
     let mut problems = Problems::none();
-    let monitors = on.monitors.values();
+    let monitors = current.monitors.values();
     for former in monitors.filter(|monitor| filter.takes(&monitor.spec.labels, || None)) {
         match change.apply(&former.spec) {
             Ok(Some(spec)) => plan.monitors.push(Save {

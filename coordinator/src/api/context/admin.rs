@@ -1,4 +1,4 @@
-//! What only admins and operators can do.
+//! The operations of the admin and operator contexts.
 
 use std::sync::Arc;
 use std::time::Duration;

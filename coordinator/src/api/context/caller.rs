@@ -1,4 +1,4 @@
-//! Who makes a request, and which role that caller has in a project.
+//! The identity of a caller, and its role in a project.
 
 use vigilmon_common::account::Email;
 use vigilmon_common::project::DEFAULT_PROJECT;

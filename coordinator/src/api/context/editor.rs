@@ -1,4 +1,4 @@
-//! What editors can change, and the secrets that they can use.
+//! The operations of the editor context: changing resources and using secrets.
 
 use std::sync::Arc;
 use std::time::Duration;

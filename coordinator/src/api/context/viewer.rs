@@ -1,4 +1,4 @@
-//! What every role can read in the selected project.
+//! The read operations that every role has in the selected project.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;

@@ -16,7 +16,7 @@ use vigilmon_proto::v1::{Finding, FindingLevel};
 use super::{FINDINGS_MAX, finding, or_ok};
 use crate::engine::{Configuration, Directory};
 
-/// The most unrouted monitors that get their own finding. The rest are counted.
+/// The maximum number of unrouted monitors with their own finding. The rest are counted.
 const UNHEARD_MAX: usize = 10;
 
 pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
@@ -26,9 +26,9 @@ pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
         let text = "there are no channels, so no notifications are sent".to_owned();
         return vec![finding("channels", FindingLevel::Warn, text, remedy)];
     }
-    let off = all.values().filter_map(|channel| {
-        let why = channel.disabled.as_ref()?;
-        let text = format!("{} is disabled: {why}", channel.name);
+    let disabled = all.values().filter_map(|channel| {
+        let reason = channel.disabled.as_ref()?;
+        let text = format!("{} is disabled: {reason}", channel.name);
         let remedy = "fix the cause, then enable it with `vigilmon channel edit`";
         Some(finding("channels", FindingLevel::Fail, text, remedy))
     });
@@ -48,12 +48,12 @@ pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
     });
     or_ok(
         "channels",
-        off.chain(failing).collect(),
+        disabled.chain(failing).collect(),
         format!("{}, none disabled", counted(all.len(), "channel")),
     )
 }
 
-/// Messages to people are read on other machines, where a link to loopback leads nowhere.
+/// Warns about a loopback public URL, because people read notifications on other devices.
 pub(super) fn links(directory: &Directory, public_url: &str) -> Option<Finding> {
     let is_loopback = match Url::parse(public_url).ok()?.host()? {
         Host::Domain(name) => name == "localhost",
@@ -85,23 +85,22 @@ pub(super) fn status_pages(directory: &Directory) -> Vec<Finding> {
         );
         finding("pages", FindingLevel::Warn, text, &remedy)
     });
-    let well = format!("{}, none empty", counted(all.len(), "status page"));
-    or_ok("pages", empty.collect(), well)
+    let ok_text = format!("{}, none empty", counted(all.len(), "status page"));
+    or_ok("pages", empty.collect(), ok_text)
 }
 
-/// Monitors and heartbeats that no channel hears of. Without any channel that is one finding
-/// already.
+/// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
 pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
     if configuration.channels.is_empty() {
         return Vec::new();
     }
-    let unheard = configuration.unheard();
+    let unrouted = configuration.unheard();
     let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
-    let names = unheard.names.iter().take(UNHEARD_MAX);
+    let names = unrouted.names.iter().take(UNHEARD_MAX);
     let mut found: Vec<_> = names
         .map(|name| warn(format!("no channel is notified when {name} fails")))
         .collect();
-    let more = unheard.names.len() - found.len();
+    let more = unrouted.names.len() - found.len();
     if more > 0 {
         let others = match more {
             1 => "1 other fails".to_owned(),
@@ -109,17 +108,17 @@ pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
         };
         found.push(warn(format!("no channel is notified when {others}")));
     }
-    // The same helps all of them: it is said once, below the last.
+    // All findings share the remedy, so only the last one includes it.
     if let Some(last) = found.last_mut() {
-        unheard.remedy.clone_into(&mut last.remedy);
+        unrouted.remedy.clone_into(&mut last.remedy);
     }
     for (text, remedy) in configuration.gaps().problems() {
         found.push(finding("alarms", FindingLevel::Warn, text, remedy));
     }
     let monitors = counted(configuration.monitors.len(), "monitor");
     let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
-    let well = format!("{monitors} and {heartbeats}, none unrouted");
-    or_ok("alarms", found, well)
+    let ok_text = format!("{monitors} and {heartbeats}, none unrouted");
+    or_ok("alarms", found, ok_text)
 }
 
 /// Routes whose monitors and heartbeats were all removed.

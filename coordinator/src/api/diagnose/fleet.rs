@@ -17,7 +17,7 @@ use vigilmon_proto::v1::{Finding, FindingLevel};
 use super::{FINDINGS_MAX, finding, or_ok};
 use crate::engine::{AgentView, Directory, ProjectSummary};
 
-/// How an agent that is gone comes back. The unit has the same name in every package.
+/// The remedy for a disconnected agent. The systemd unit has the same name in every package.
 const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
      (`journalctl -u vigilmon-agent`)";
 /// How long before an agent token expires `doctor` starts to warn.
@@ -25,24 +25,24 @@ const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// The regions of `default`, with the monitors of all projects.
 pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<Finding> {
-    let mut watched: BTreeMap<&Region, usize> = BTreeMap::new();
+    let mut monitor_counts: BTreeMap<&Region, usize> = BTreeMap::new();
     for monitor in directory.monitors().filter(|m| !m.paused) {
         for region in &monitor.spec.regions {
-            *watched.entry(region).or_default() += 1;
+            *monitor_counts.entry(region).or_default() += 1;
         }
     }
     let shared = others.iter().flat_map(|project| &project.shared_regions);
     for (region, count) in shared.filter(|(_, count)| **count > 0) {
-        *watched.entry(region).or_default() += count;
+        *monitor_counts.entry(region).or_default() += count;
     }
-    let empty = watched
+    let empty = monitor_counts
         .iter()
         .filter(|(region, _)| directory.connected_agent(region).is_none());
     let empty = empty.map(|(region, count)| {
         let agents = directory.agents().values().map(|agent| &agent.record);
-        let mut gone =
+        let mut disconnected =
             agents.filter(|agent| agent.region == **region && agent.revoked_at.is_none());
-        let (text, remedy) = match gone.next() {
+        let (text, remedy) = match disconnected.next() {
             Some(agent) => (
                 format!("{region} has lost its agent {}", agent.name),
                 REVIVE.to_owned(),
@@ -64,23 +64,23 @@ pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<F
         .keys()
         .filter(|region| directory.connected_agent(region).is_none());
     let count = counted(all.len(), "region");
-    let well = match without.count() {
+    let ok_text = match without.count() {
         0 => format!("{count}, no missing agents"),
         idle => format!("{count}, {idle} unused and without an agent"),
     };
     or_ok(
         "regions",
         empty.chain(idle_regions(directory, others)).collect(),
-        well,
+        ok_text,
     )
 }
 
 pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
-    let good = directory.agents().values();
-    let good: Vec<_> = good
+    let active = directory.agents().values();
+    let active: Vec<_> = active
         .filter(|agent| agent.record.revoked_at.is_none())
         .collect();
-    if good.is_empty() {
+    if active.is_empty() {
         let region = directory.regions().keys().next();
         let region = region.map_or("REGION", Region::as_str);
         let text = "there are no agents, so no checks are running".to_owned();
@@ -90,14 +90,14 @@ pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
         );
         return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
     }
-    let found = good
+    let found = active
         .iter()
         .flat_map(|agent| of_agent(directory, agent, now))
         .collect();
     or_ok(
         "agents",
         found,
-        format!("{}, none disconnected", counted(good.len(), "agent")),
+        format!("{}, none disconnected", counted(active.len(), "agent")),
     )
 }
 
@@ -216,14 +216,14 @@ fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding>
     let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
     let name = format!("{} in {}", agent.record.name, agent.record.region);
     if agent.session.is_none() {
-        let gone = Duration::from_secs(now.since(agent.since).as_secs());
-        let gone = vigilmon_common::duration::format(gone);
+        let downtime = Duration::from_secs(now.since(agent.since).as_secs());
+        let downtime = vigilmon_common::duration::format(downtime);
         let remedy = format!(
             "if another agent replaced it, it is removed after a day; otherwise {REVIVE}, or run \
              `vigilmon agent revoke`"
         );
         return vec![warn(
-            format!("{name} has been disconnected for {gone}"),
+            format!("{name} has been disconnected for {downtime}"),
             &remedy,
         )];
     }

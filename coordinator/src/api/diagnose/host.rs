@@ -90,7 +90,7 @@ pub(super) fn store(size: u64, disk: Option<DiskSpace>, min_free: MinFree) -> Fi
     finding("store", level, text, remedy)
 }
 
-/// What to say of a coordinator, and the remedy.
+/// The text and remedy for a concern about a coordinator.
 fn concern(concern: Concern<'_>) -> (String, &'static str) {
     let seconds =
         |span: Duration| vigilmon_common::duration::format(Duration::from_secs(span.as_secs()));

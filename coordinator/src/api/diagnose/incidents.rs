@@ -16,7 +16,7 @@ use vigilmon_proto::v1::{Finding, FindingLevel};
 use super::{finding, or_ok};
 use crate::api::Operator;
 
-/// An incident that is open for longer is worth a look.
+/// An incident that is open for longer than this causes a warning.
 const LONG: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
@@ -82,7 +82,7 @@ pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Fin
     let found = open.iter().filter_map(|incident| {
         let id = incident.id;
         match &incident.subject {
-            // Their regions and monitors are among the findings already.
+            // The region and monitor findings already cover these.
             Subject::System(_) if is_found_elsewhere(incident.reason.code) => None,
             Subject::System(facts) => {
                 let remedy = format!("run `vigilmon incident show {id}`");
@@ -94,9 +94,9 @@ pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Fin
                 Some(finding("incidents", level, text, &remedy))
             }
             Subject::Monitor(facts) => {
-                let lasts = now.since(incident.started_at);
-                (lasts > LONG).then(|| {
-                    let days = counted(lasts.as_secs() / LONG.as_secs(), "day");
+                let age = now.since(incident.started_at);
+                (age > LONG).then(|| {
+                    let days = counted(age.as_secs() / LONG.as_secs(), "day");
                     let text = format!("{} has been down for {days}", facts.name);
                     let remedy = "fix the target, or pause or remove the monitor";
                     finding("incidents", FindingLevel::Warn, text, remedy)

@@ -122,16 +122,16 @@ impl Join {
         let enrollment = ctx.surroundings().enrollment.as_ref();
         let Enrollment { listen, ca } = enrollment
             .ok_or_else(|| cannot_create("ca.pem does not contain the certificate for ca.key"))?;
-        let given =
+        let requested =
             match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
-                Ok(given) => given,
+                Ok(requested) => requested,
                 Err(invalid) => {
                     problems.extend(invalid);
                     return Ok(None);
                 }
             };
         let mut coordinators = ctx.coordinators().await?;
-        // One that is down is still included, because it may only be restarting.
+        // An offline coordinator is still included, because it may only be restarting.
         coordinators.sort_by_key(|one| one.is_gone());
         let advertised = coordinators.into_iter();
         let public_url = Url::parse(ctx.public_url()).ok();
@@ -147,10 +147,10 @@ impl Join {
                 .map(|i| (i.name.clone(), i.ip()))
                 .collect(),
         };
-        let are_defaults = given.is_empty();
+        let are_defaults = requested.is_empty();
         let addresses = match are_defaults {
             true => reachability.default_addresses(),
-            false => given,
+            false => requested,
         };
         let warning = reachability.warning(&addresses, are_defaults);
         Ok(Some(Self {

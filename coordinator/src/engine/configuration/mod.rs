@@ -1,9 +1,8 @@
-//! Configuration as a whole: what exists of it, and what somebody wants it to be.
+//! Declarative configuration: the current and the desired state of a project.
 //!
-//! A plan is made outside the fleet owner, on a copy of what exists, and carries the mark of what
-//! it was made on. The owner applies it in one commit, or refuses it when anything has changed
-//! since: applies never interleave, and the owner never checks ten thousand drafts while agents
-//! wait.
+//! A plan is computed outside the fleet owner, from a snapshot whose etag it records. The owner
+//! applies it in one commit, or rejects it if the etag has changed. Applies therefore never
+//! interleave, and validating thousands of drafts does not delay agents.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -31,33 +30,27 @@ mod plan;
 pub use plan::{Plan, Save};
 pub(crate) use plan::{PlanInput, plan};
 
-/// What exists of the configuration; a copy, taken at one moment.
+/// A snapshot of a project's configuration.
 #[derive(Clone, Debug, Default)]
 pub struct Configuration {
-    /// The mark of this state: another whenever anything in it is.
+    /// Changes whenever the configuration does.
     pub etag: String,
-    /// Monitors by name.
     pub monitors: BTreeMap<Name, Arc<Monitor>>,
-    /// Heartbeats by name; no monitor has the same.
+    /// Heartbeats share one namespace with monitors.
     pub heartbeats: BTreeMap<Name, Arc<Heartbeat>>,
-    /// Channels.
     pub channels: BTreeMap<ChannelId, Channel>,
-    /// Routes.
     pub routes: BTreeMap<RouteId, Route>,
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
-    /// Status pages.
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
     /// The project's own regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// The regions of `default` that this project can use.
     pub shared_regions: Vec<Region>,
-    /// The project that all of this belongs to.
     pub project: ProjectId,
 }
 
 impl Configuration {
-    /// The channel of this name.
     #[must_use]
     pub fn channel_named(&self, name: &str) -> Option<&Channel> {
         let name = Name::parse(name).ok()?;
@@ -80,7 +73,7 @@ impl Configuration {
         monitors.chain(heartbeats).collect()
     }
 
-    /// What exists once a plan is carried out; only the mark is still the former one.
+    /// The configuration after applying `plan`. The etag is not updated.
     #[must_use]
     pub fn with(&self, plan: &Plan) -> Self {
         let mut after = self.clone();
@@ -105,15 +98,15 @@ impl Configuration {
         after
             .silences
             .extend(plan.silences.iter().map(|save| save.now.clone()));
-        for gone in &plan.gone {
-            after.monitors.remove(&gone.spec.name);
+        for removed in &plan.gone {
+            after.monitors.remove(&removed.spec.name);
         }
         for save in &plan.monitors {
             let name = save.now.spec.name.clone();
             after.monitors.insert(name, Arc::clone(&save.now));
         }
-        for gone in &plan.gone_heartbeats {
-            after.heartbeats.remove(&gone.spec.name);
+        for removed in &plan.gone_heartbeats {
+            after.heartbeats.remove(&removed.spec.name);
         }
         for save in &plan.heartbeats {
             let name = save.now.spec.name.clone();
@@ -122,28 +115,28 @@ impl Configuration {
         after
     }
 
-    /// The monitors and heartbeats that no channel hears of.
+    /// The unrouted monitors and heartbeats, for which no channel is notified.
     #[must_use]
     pub fn unheard(&self) -> Unheard {
         unheard::unheard(self.watched(), &self.audience())
     }
 
-    /// The monitors and heartbeats that no channel hears of any more since this became `after`.
+    /// The monitors and heartbeats that become unrouted in `after`.
     #[must_use]
     pub fn silenced_by(&self, after: &Self) -> Unheard {
         let now = (after.watched(), &after.audience());
         unheard::silenced((self.watched(), &self.audience()), now)
     }
 
-    /// The monitors and heartbeats that nobody hears of while this channel tells nobody.
+    /// The monitors and heartbeats that become unrouted if `channel` is disabled.
     #[must_use]
     pub fn silenced_without(&self, channel: ChannelId) -> Unheard {
         let with = |disabled: Option<String>| {
-            let mut audience = self.audience();
-            if let Some(channel) = audience.channels.get_mut(&channel) {
+            let mut routing = self.audience();
+            if let Some(channel) = routing.channels.get_mut(&channel) {
                 channel.disabled = disabled;
             }
-            audience
+            routing
         };
         let (on, off) = (with(None), with(Some("it fails".to_owned())));
         unheard::silenced((self.watched(), &on), (self.watched(), &off))
@@ -161,7 +154,7 @@ impl Configuration {
         monitors.chain(heartbeats)
     }
 
-    /// What says who hears.
+    /// A routing with only the channels and routes.
     fn audience(&self) -> Routing {
         Routing {
             channels: self.channels.clone(),
@@ -171,15 +164,12 @@ impl Configuration {
     }
 }
 
-/// What the configuration is wanted to be: objects by name, each whole. What is not named stays,
-/// unless `prune` covers it.
+/// The desired configuration: complete objects, identified by name. Unlisted objects are kept
+/// unless `prune` matches them.
 #[derive(Debug, Default)]
 pub struct Wanted {
-    /// Regions.
     pub regions: Vec<WantedRegion>,
-    /// Channels.
     pub channels: Vec<WantedChannel>,
-    /// Routes.
     pub routes: Vec<RouteDraft>,
     /// Monitors. One without `depends_on` keeps its stored parents.
     pub monitors: Vec<MonitorDraft>,
@@ -189,40 +179,38 @@ pub struct Wanted {
     pub paused: BTreeMap<Name, bool>,
     /// The ping tokens of the heartbeats that specify one. No other project may use them.
     pub ping_tokens: BTreeMap<Name, PingToken>,
-    /// Status pages.
     pub status_pages: Vec<StatusPageDraft>,
-    /// Silences.
     pub silences: Vec<SilenceDraft>,
     /// Maintenance windows.
     pub maintenance: Vec<SilenceDraft>,
-    /// Monitors and heartbeats with all of these labels go when they are not named.
+    /// Unlisted monitors and heartbeats with all of these labels are removed.
     pub prune: Option<BTreeMap<String, String>>,
 }
 
-/// A region as it is wanted.
+/// The desired state of a region.
 #[derive(Clone, Debug, Default)]
 pub struct WantedRegion {
-    /// Its id.
+    /// The region ID.
     pub name: String,
-    /// Its name for people; empty: the one that follows from the id.
+    /// If empty, the display name is derived from the ID.
     pub display_name: String,
 }
 
-/// A channel as it is wanted.
+/// The desired state of a channel.
 #[derive(Clone, Debug)]
 pub struct WantedChannel {
-    /// Its name.
     pub name: String,
-    /// Its kind, checked and sealed; `None` where it is wrong: its problems were noted.
+    /// The validated settings with encrypted secrets. `None` if they are invalid, in which case the
+    /// problems are already recorded.
     pub kind: Option<ChannelKind>,
-    /// Its fallback, by name or id; empty: none.
+    /// The name or ID of the fallback channel, or empty.
     pub fallback: String,
     /// The time zone of its notifications.
     pub time_zone: Zone,
 }
 
 impl Directory {
-    /// What exists of the configuration.
+    /// Takes a snapshot of the configuration.
     #[must_use]
     pub fn configuration(&self) -> Configuration {
         let monitors = self.monitors();
@@ -249,8 +237,7 @@ impl Directory {
         }
     }
 
-    /// The mark of the configuration as it is: made of ids and versions, so that it is the same
-    /// after a restart.
+    /// The current etag. It is a hash of IDs and versions, so it is stable across restarts.
     #[must_use]
     pub fn configuration_etag(&self) -> String {
         let mut hash = Sha256::new();

@@ -1,8 +1,8 @@
-//! The plan: what has to be saved and removed so that the configuration is as wanted.
+//! Computes the saves and removals that produce the desired configuration.
 //!
-//! Everything is checked against what will exist afterwards, so that objects of one configuration
-//! may name each other in any order. An object that is wrong still counts as existing: nobody
-//! wants to read that a route's channel does not exist because its URL has a typo.
+//! References are validated against the final state, so objects can be listed in any order. An
+//! invalid object still counts as existing, so that a typo in a channel's URL does not also
+//! invalidate its routes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,22 +32,22 @@ mod silences;
 mod status_pages;
 mod watched;
 
-/// Longest name of a region for people.
+/// Maximum length of a region's display name, in characters.
 const DISPLAY_NAME_MAX: usize = 100;
 
-/// Something that is saved: as it was, if it was there, and as it is to be.
+/// A planned creation or update.
 #[derive(Clone, Debug)]
 pub struct Save<T> {
-    /// As it was; `None`: it is new.
+    /// The stored value, or `None` for a new object.
     pub former: Option<T>,
-    /// As it is to be.
+    /// The new value.
     pub now: T,
 }
 
-/// What has to be done. Objects that stay as they are only count.
+/// The changes to apply. Unchanged objects are only counted.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// The mark of what it was made on.
+    /// The etag of the configuration that the plan is based on.
     pub etag: String,
     /// Regions to save.
     pub regions: Vec<Save<RegionRecord>>,
@@ -73,7 +73,7 @@ pub struct Plan {
     pub notes: Vec<String>,
     /// Updates to other objects that refer to the removed monitors and heartbeats.
     pub references: Updates,
-    /// How many objects were named that stay as they are.
+    /// The number of listed objects that need no change.
     pub unchanged: usize,
     /// The detail of its audit entries. Defaults to `apply`.
     pub audit_detail: Option<String>,
@@ -112,17 +112,13 @@ impl Plan {
     }
 }
 
-/// What a plan is made on.
 pub(crate) struct PlanInput<'a> {
-    /// What exists.
     pub(crate) on: &'a Configuration,
-    /// What agents may reach.
+    /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
-    /// When.
     pub(crate) now: Time,
-    /// Where people reach the coordinator.
     pub(crate) public_url: &'a str,
-    /// Makes the token of a new heartbeat.
+    /// Generates the ping token of a new heartbeat.
     pub(crate) new_token: &'a dyn Fn() -> PingToken,
     /// The project, for its minimum interval.
     pub(crate) project: &'a Project,
@@ -130,12 +126,12 @@ pub(crate) struct PlanInput<'a> {
     pub(crate) quota_problems: &'a dyn Fn(&Plan) -> Problems,
 }
 
-/// Makes the plan, or says everything that is wrong, by `list[index].field`; `noted` was found
-/// before.
+/// Computes the plan, or returns all problems, with paths such as `list[index].field`. They include
+/// `earlier`, the problems that the caller has already found.
 pub(crate) fn plan(
     input: &PlanInput<'_>,
     wanted: &Wanted,
-    noted: Problems,
+    earlier: Problems,
 ) -> Result<Plan, Problems> {
     let mut planner = Planner {
         input,
@@ -143,8 +139,8 @@ pub(crate) fn plan(
             etag: input.on.etag.clone(),
             ..Plan::default()
         },
-        noted: noted.as_slice().iter().map(|p| p.field.clone()).collect(),
-        problems: noted,
+        noted: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
+        problems: earlier,
     };
     let regions = planner.regions(&wanted.regions);
     let channels = planner.channels(&wanted.channels);
@@ -165,11 +161,11 @@ struct Planner<'a> {
     input: &'a PlanInput<'a>,
     out: Plan,
     problems: Problems,
-    /// Fields that were found wrong before; what follows from that is not said too.
+    /// Fields already reported as invalid. Follow-up errors for them are suppressed.
     noted: BTreeSet<String>,
 }
 
-/// Channels as they will be: by name to be found, by id to follow fallbacks.
+/// The channels after the plan, by name for lookups and by ID for fallback chains.
 struct Channels {
     names: BTreeMap<Name, ChannelId>,
     all: BTreeMap<ChannelId, Channel>,
@@ -206,13 +202,13 @@ impl Planner<'_> {
         known.extend(self.input.on.shared_regions.iter().cloned());
         let mut seen = BTreeSet::new();
         for (index, one) in wanted.iter().enumerate() {
-            let at = format!("regions[{index}]");
+            let path = format!("regions[{index}]");
             let region = match Region::parse(&one.name) {
                 Ok(region) => region,
                 Err(error) => {
                     let message = format!("`{}` is not a valid region name", cut(&one.name));
                     self.problems
-                        .add(format!("{at}.name"), message, error.to_string());
+                        .add(format!("{path}.name"), message, error.to_string());
                     continue;
                 }
             };
@@ -220,13 +216,13 @@ impl Planner<'_> {
                 || one.display_name.chars().any(char::is_control)
             {
                 let remedy = format!("use at most {DISPLAY_NAME_MAX} characters on one line");
-                let field = format!("{at}.display_name");
+                let field = format!("{path}.display_name");
                 self.problems
                     .add(field, "is not a valid display name", remedy);
             }
             known.insert(region.clone());
             if !seen.insert(region.clone()) {
-                self.twice(&at, region.as_str());
+                self.twice(&path, region.as_str());
                 continue;
             }
             if self.input.on.shared_regions.contains(&region) {
@@ -263,12 +259,12 @@ impl Planner<'_> {
         let mut seen = BTreeSet::new();
         let mut drafts: Vec<(usize, ChannelId)> = Vec::new();
         for (index, one) in wanted.iter().enumerate() {
-            let at = format!("channels[{index}]");
-            let Some(name) = self.name(&at, &one.name) else {
+            let path = format!("channels[{index}]");
+            let Some(name) = self.name(&path, &one.name) else {
                 continue;
             };
             if !seen.insert(name.clone()) {
-                self.twice(&at, name.as_str());
+                self.twice(&path, name.as_str());
                 continue;
             }
             let id = channels.names.get(&name).copied();
@@ -277,7 +273,7 @@ impl Planner<'_> {
             let channel = Channel {
                 id,
                 name: name.clone(),
-                // One that is wrong is never saved; it stands for its name.
+                // A placeholder for an invalid channel, which is never saved.
                 kind: one.kind.clone().unwrap_or(ChannelKind::Inbox),
                 fallback: None,
                 time_zone: one.time_zone.clone(),
@@ -297,7 +293,7 @@ impl Planner<'_> {
         channels
     }
 
-    /// Fallbacks are looked up when all names are known, and judged when all are set.
+    /// Resolves fallbacks once all names are known, and validates the chains once all are set.
     fn fallbacks(
         &mut self,
         wanted: &[WantedChannel],
@@ -320,10 +316,10 @@ impl Planner<'_> {
         }
         for &(index, id) in drafts {
             let fallback = channels.all.get(&id).and_then(|c| c.fallback);
-            let wrong = fallback.and_then(|f| check_fallback(id, f, &channels.all).err());
-            if let Some(below) = wrong {
+            let invalid = fallback.and_then(|f| check_fallback(id, f, &channels.all).err());
+            if let Some(nested) = invalid {
                 self.problems
-                    .extend_below(&format!("channels[{index}]"), below);
+                    .extend_below(&format!("channels[{index}]"), nested);
             }
         }
     }
@@ -337,7 +333,7 @@ impl Planner<'_> {
         }
         if let Some(former) = &former {
             channel.version = former.version + 1;
-            // As after any other change: what was switched off is tried again.
+            // Any edit re-enables a disabled channel.
             channel.disabled = None;
         }
         self.out.channels.push(Save {
@@ -350,16 +346,16 @@ impl Planner<'_> {
         let names = Names { channels, watched };
         let mut seen = BTreeSet::new();
         for (index, draft) in wanted.iter().enumerate() {
-            let at = format!("routes[{index}]");
+            let path = format!("routes[{index}]");
             let mut route = match draft.check(&names) {
                 Ok(route) => route,
-                Err(below) => {
-                    self.note_below(&at, below);
+                Err(nested) => {
+                    self.note_below(&path, nested);
                     continue;
                 }
             };
             if !seen.insert(route.name.clone()) {
-                self.twice(&at, route.name.as_str());
+                self.twice(&path, route.name.as_str());
                 continue;
             }
             route.project = self.input.on.project;
@@ -415,21 +411,21 @@ impl Planner<'_> {
         self.out.references = referrers.follow(&Edit::Remove(removed), self.input.now);
     }
 
-    fn name(&mut self, at: &str, text: &str) -> Option<Name> {
+    fn name(&mut self, path: &str, text: &str) -> Option<Name> {
         match Name::parse(text) {
             Ok(name) => Some(name),
             Err(error) => {
                 let message = format!("`{}` is not a valid name", cut(text));
                 self.problems
-                    .add(format!("{at}.name"), message, error.to_string());
+                    .add(format!("{path}.name"), message, error.to_string());
                 None
             }
         }
     }
 
-    fn note_below(&mut self, at: &str, below: Problems) {
+    fn note_below(&mut self, path: &str, nested: Problems) {
         let mut all = Problems::none();
-        all.extend_below(at, below);
+        all.extend_below(path, nested);
         for problem in all.as_slice() {
             if !self.noted.contains(&problem.field) {
                 self.problems.extend(problem.clone().into());
@@ -437,10 +433,10 @@ impl Planner<'_> {
         }
     }
 
-    fn twice(&mut self, at: &str, name: &str) {
+    fn twice(&mut self, path: &str, name: &str) {
         let message = format!("duplicate name `{name}`");
         self.problems
-            .add(format!("{at}.name"), message, "use each name only once");
+            .add(format!("{path}.name"), message, "use each name only once");
     }
 
     fn new_id<I>(&self, make: impl FnOnce(Time, [u8; 10]) -> I) -> I {
@@ -449,7 +445,7 @@ impl Planner<'_> {
     }
 }
 
-/// As much of a text as a message repeats.
+/// Truncates user input for an error message.
 fn cut(text: &str) -> String {
     text.chars().take(60).collect()
 }

@@ -46,7 +46,7 @@ pub(super) struct Published {
     pub(super) verified: Verified,
 }
 
-/// What an owner has not seen yet.
+/// Changes and requests that an owner has yet to process.
 #[derive(Default)]
 pub(super) struct Inbox {
     pub(super) has_changes: bool,
@@ -63,7 +63,7 @@ struct Shared {
     inboxes: Vec<Inbox>,
 }
 
-/// See the module. Cheap to clone.
+/// The ancestor state that all owners share. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct Ancestors(Arc<Mutex<Shared>>);
 
@@ -112,7 +112,7 @@ impl Ancestors {
         }
     }
 
-    /// Adds an owner. Returns the number of its inbox, and what wakes it.
+    /// Adds an owner. Returns its inbox index and wake-up signal.
     pub(super) fn register(&self) -> (usize, Arc<Notify>) {
         let (mut shared, inbox) = (self.lock(), Inbox::default());
         let registered = (shared.inboxes.len(), Arc::clone(&inbox.wake));

@@ -1,4 +1,4 @@
-//! Applies the dependency rules to the incidents of one batch, and collects what follows.
+//! Applies the dependency rules to the incidents of one batch, and collects the effects.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::engine::projects::ProjectState;
 
 type AncestorWithIncident = (Ancestor, Option<Arc<Incident>>);
 
-/// See the module.
+/// The cached inputs and collected effects of one batch's dependency evaluation.
 #[derive(Default)]
 pub(in crate::engine) struct Evaluation {
     /// Read once for all of their dependents. `None` for one that was just removed.
@@ -24,7 +24,7 @@ pub(in crate::engine) struct Evaluation {
     silence_ends: HashMap<ProjectId, Time>,
     /// The monitors that must be checked.
     pub(in crate::engine) rechecks: Vec<MonitorId>,
-    /// The incidents whose held rows must be evaluated again after the commit.
+    /// The incidents whose held outbox entries must be reevaluated after the commit.
     pub(in crate::engine) changed: Vec<IncidentId>,
 }
 
@@ -65,7 +65,8 @@ impl Evaluation {
         incident.scheduled.dependencies.dependents = u32::try_from(count).unwrap_or(u32::MAX);
     }
 
-    /// Has the held rows of an incident evaluated again, because a transition may cancel them.
+    /// Marks an incident's held outbox entries for reevaluation, because a transition may cancel
+    /// them.
     pub(in crate::engine) fn transition(&mut self, incident: &Incident) {
         if dependencies::affects_held_rows(incident, &Dependencies::default()) {
             self.changed.push(incident.id);

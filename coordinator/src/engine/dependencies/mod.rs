@@ -44,8 +44,8 @@ pub(super) fn check_ancestors(
     }
 }
 
-/// Publishes what a batch has changed. Call it after the hand-over, which publishes the incidents
-/// themselves. `verified` returns `None` for a monitor that was removed.
+/// Publishes a batch's changes. Call it after the incidents themselves are published. `verified`
+/// returns `None` for a removed monitor.
 pub(super) fn publish(
     context: &EngineContext,
     changed: Changed,

@@ -11,7 +11,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::time::Time;
 
-/// See the module.
+/// The cached monitor list of one project.
 #[derive(Debug)]
 pub(crate) struct Catalog {
     /// In [`alphabetical`] order.

@@ -1,4 +1,4 @@
-//! Heartbeats in the directory: by id, by name, by the digest of a ping token, and by slug.
+//! Indexes heartbeats by ID, name, ping token digest and slug.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -17,42 +17,40 @@ use super::{Directory, Key, LabelCache, by_reference};
 use crate::engine::command::Object;
 use crate::store::PingKeyRecord;
 
-/// The label of heartbeats that a ping by slug made, and its value.
+/// The label key and value of heartbeats that a slug ping created.
 pub const CREATED_BY: (&str, &str) = ("created-by", "slug-ping");
 
-/// What a ping is for.
+/// The heartbeat that a ping addresses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PingTarget {
-    /// The heartbeat.
     pub id: MonitorId,
-    /// Whether only POST counts.
+    /// Whether only POST requests count as pings.
     pub post_only: bool,
 }
 
-/// Why a slug leads to no heartbeat.
+/// The reason that a slug ping is rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum SlugRefusal {
-    /// It is not the project's key.
+    /// The ping key is not the project's.
     #[error("not found")]
     UnknownKey,
     /// No heartbeat has this slug.
     #[error("unknown heartbeat slug")]
     Unknown,
-    /// Several have it, which only those can that were saved when this was not refused yet.
+    /// Several heartbeats have this slug. Possible only if they predate the uniqueness check.
     #[error(
         "several heartbeats have this slug; rename all but one, or use their individual ping URLs"
     )]
     Ambiguous,
 }
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats {
     all: HashMap<MonitorId, Arc<Heartbeat>>,
     names: BTreeMap<Name, MonitorId>,
     tokens: HashMap<[u8; 32], MonitorId>,
     slugs: HashMap<String, Vec<MonitorId>>,
-    /// How many a ping by slug made.
+    /// The number of heartbeats created by slug pings.
     created: usize,
     key: Option<PingKeyRecord>,
 }
@@ -83,9 +81,9 @@ impl Heartbeats {
             }
         }
         let slug = slug(former.spec.name.as_str());
-        if let Some(same) = self.slugs.get_mut(&slug) {
-            same.retain(|one| *one != id);
-            if same.is_empty() {
+        if let Some(ids) = self.slugs.get_mut(&slug) {
+            ids.retain(|one| *one != id);
+            if ids.is_empty() {
                 self.slugs.remove(&slug);
             }
         }
@@ -109,20 +107,18 @@ impl Directory {
         )
     }
 
-    /// A heartbeat by id.
     #[must_use]
     pub fn heartbeat_by_id(&self, id: MonitorId) -> Option<&Arc<Heartbeat>> {
         self.heartbeats.all.get(&id)
     }
 
-    /// The heartbeat of this name.
     #[must_use]
     pub fn heartbeat_named(&self, name: &Name) -> Option<&Arc<Heartbeat>> {
         let id = self.heartbeats.names.get(name)?;
         self.heartbeats.all.get(id)
     }
 
-    /// All heartbeats by name.
+    /// All heartbeats, sorted by name.
     pub fn heartbeats(&self) -> impl Iterator<Item = &Arc<Heartbeat>> {
         let heartbeats = &self.heartbeats;
         let names = heartbeats.names.values();
@@ -143,14 +139,14 @@ impl Directory {
         self.heartbeats.all.len()
     }
 
-    /// How many heartbeats a ping by slug made.
+    /// The number of heartbeats created by slug pings.
     #[must_use]
     pub const fn created_by_slug(&self) -> usize {
         self.heartbeats.created
     }
 
-    /// Which sort of object has this name, beside the one with the id `own`: monitors and
-    /// heartbeats share one name space.
+    /// The type of the object, other than `own`, that has this name. Monitors and heartbeats share
+    /// one namespace.
     #[must_use]
     pub fn taken(&self, name: &Name, own: Option<MonitorId>) -> Option<Object> {
         let others = |id: MonitorId| Some(id) != own;
@@ -163,11 +159,11 @@ impl Directory {
             .then_some(Object::Heartbeat)
     }
 
-    /// The heartbeat that has this slug, beside the one with the id `own`.
+    /// A heartbeat other than `own` that has this slug.
     #[must_use]
     pub fn with_slug(&self, slug: &str, own: Option<MonitorId>) -> Option<&Arc<Heartbeat>> {
-        let mut same = self.heartbeats.slugs.get(slug)?.iter();
-        let id = same.find(|id| Some(**id) != own)?;
+        let mut ids = self.heartbeats.slugs.get(slug)?.iter();
+        let id = ids.find(|id| Some(**id) != own)?;
         self.heartbeats.all.get(id)
     }
 
@@ -176,27 +172,27 @@ impl Directory {
         self.heartbeats.tokens.get(digest).copied()
     }
 
-    /// What the good ping token with this digest is for.
+    /// The target of the valid ping token with this digest.
     #[must_use]
     pub fn ping_target(&self, digest: &[u8; 32], now: Time) -> Option<PingTarget> {
         let id = self.heartbeats.tokens.get(digest)?;
         let heartbeat = self.heartbeats.all.get(id)?;
         let mut tokens = heartbeat.tokens.iter();
-        let is_good = tokens.any(|token| token.digest == *digest && token.is_good(now));
-        is_good.then(|| target(heartbeat))
+        let is_valid = tokens.any(|token| token.digest == *digest && token.is_good(now));
+        is_valid.then(|| target(heartbeat))
     }
 
-    /// What a slug means to who comes with the key of this digest.
+    /// Resolves a slug, given the digest of the caller's ping key.
     ///
     /// # Errors
-    /// It is another key, or the slug does not lead to one heartbeat.
+    /// The key is wrong, or the slug does not match exactly one heartbeat.
     pub fn slug_target(&self, digest: &[u8; 32], slug: &str) -> Result<PingTarget, SlugRefusal> {
         let key = self.heartbeats.key.as_ref();
         if key.is_none_or(|key| key.digest != *digest) {
             return Err(SlugRefusal::UnknownKey);
         }
-        let same = self.heartbeats.slugs.get(&*composed(slug));
-        match same.map(Vec::as_slice) {
+        let ids = self.heartbeats.slugs.get(&*composed(slug));
+        match ids.map(Vec::as_slice) {
             None | Some([]) => Err(SlugRefusal::Unknown),
             Some([id]) => {
                 let found = self.heartbeats.all.get(id);
@@ -206,7 +202,7 @@ impl Directory {
         }
     }
 
-    /// The project's key in ping URLs by slug.
+    /// The project's key for slug ping URLs.
     #[must_use]
     pub const fn ping_key(&self) -> Option<&PingKeyRecord> {
         self.heartbeats.key.as_ref()

@@ -1,4 +1,4 @@
-//! Status pages by id, by name and by host. What is removed disappears from them.
+//! Indexes status pages by ID, slug and custom domain. Pages omit removed monitors and heartbeats.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,23 +14,22 @@ use crate::store::State;
 /// A status page with its posts.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PublicPage {
-    /// The page.
     pub page: StatusPage,
-    /// Its posts, the oldest first.
+    /// Oldest first.
     pub posts: Vec<Post>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct StatusPages {
     pages: BTreeMap<StatusPageId, Arc<PublicPage>>,
-    /// Those with a host name of their own: every request is compared with them.
+    /// Pages with a custom domain. Consulted on every request.
     by_host: HashMap<String, StatusPageId>,
 }
 
 impl StatusPages {
     fn put(&mut self, one: PublicPage) {
         let id = one.page.id;
-        self.by_host.retain(|_, of| *of != id);
+        self.by_host.retain(|_, page_id| *page_id != id);
         let host = one.page.host.clone();
         self.by_host.extend(host.map(|host| (host, id)));
         self.pages.insert(id, Arc::new(one));
@@ -50,7 +49,7 @@ impl Directory {
         self.put_public_page(PublicPage { page, posts });
     }
 
-    /// What a monitor or heartbeat is called.
+    /// The name of a monitor or heartbeat.
     #[must_use]
     pub fn watched_name(&self, id: MonitorId) -> Option<Name> {
         let monitor = self.monitor_by_id(id).map(|one| &one.spec.name);
@@ -58,14 +57,14 @@ impl Directory {
         monitor.or_else(heartbeat).cloned()
     }
 
-    /// Since when a monitor or heartbeat exists.
+    /// The creation time of a monitor or heartbeat.
     #[must_use]
     pub fn watched_since(&self, id: MonitorId) -> Option<Time> {
         let monitor = self.monitor_by_id(id).map(|one| one.created_at);
         monitor.or_else(|| Some(self.heartbeat_by_id(id)?.created_at))
     }
 
-    /// The monitor or heartbeat that a name or id means.
+    /// Finds a monitor or heartbeat by name or ID.
     #[must_use]
     pub fn find_watched(&self, reference: &str) -> Option<(MonitorId, Name)> {
         let monitor = self.monitor(reference);
@@ -77,7 +76,7 @@ impl Directory {
         monitor.or_else(heartbeat)
     }
 
-    /// A status page by id or name.
+    /// A status page by ID or slug.
     #[must_use]
     pub fn status_page(&self, reference: &str) -> Option<&Arc<PublicPage>> {
         let by_id = reference
@@ -88,7 +87,7 @@ impl Directory {
         by_id.or_else(|| self.status_pages.pages.values().find(named))
     }
 
-    /// The status page of a host name, in any case and with or without the dot of the root.
+    /// The status page of a custom domain, ignoring case and a trailing dot.
     #[must_use]
     pub fn status_page_of_host(&self, host: &str) -> Option<&Arc<PublicPage>> {
         let by_host = &self.status_pages.by_host;
@@ -100,13 +99,12 @@ impl Directory {
         self.status_pages.pages.get(id)
     }
 
-    /// All status pages.
     #[must_use]
     pub const fn status_pages(&self) -> &BTreeMap<StatusPageId, Arc<PublicPage>> {
         &self.status_pages.pages
     }
 
-    /// A page was saved; its posts stay.
+    /// Inserts or replaces a page, keeping its posts.
     pub(crate) fn put_status_page(&mut self, page: StatusPage) {
         let former = self.status_pages.pages.get(&page.id);
         let posts = former.map(|one| one.posts.clone()).unwrap_or_default();
@@ -140,7 +138,7 @@ impl Directory {
         self.remove_page_keys(id, &[]);
         self.status_pages.pages.remove(&id);
         self.subscribers.remove(&id);
-        self.status_pages.by_host.retain(|_, of| *of != id);
+        self.status_pages.by_host.retain(|_, page_id| *page_id != id);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Agents that come and go.
+//! Handles agent connections and disconnections, and the fleet owner's periodic tick.
 
 use std::sync::Arc;
 
@@ -88,12 +88,12 @@ impl ProjectFleet<'_> {
             self.remove_surplus().await?;
         }
         self.assignments.connect(agent, &arrival.region, now);
-        let can_else = self
+        let capabilities_changed = self
             .assignments
             .set_capabilities(agent, &arrival.capabilities);
         let outdated = self.assignments.outdated_regions(now);
         let mut reassigned = Reassigned::default();
-        if can_else || outdated.contains(&arrival.region) {
+        if capabilities_changed || outdated.contains(&arrival.region) {
             reassigned = self.reassign_region(&arrival.region, now);
         }
         let record = self.record(&arrival, former.as_ref(), now);
@@ -101,9 +101,9 @@ impl ProjectFleet<'_> {
         changes.extend(reassigned.changes.iter().cloned());
         self.commit(changes).await?;
         self.enter(&arrival, record, sender, now);
-        // The snapshot below has this agent's part already; the delta would not fit.
+        // The snapshot below already includes this agent's changes, so its delta would not apply.
         reassigned.deltas.retain(|(to, _)| *to != agent);
-        // First who is no longer assigned: the newcomer takes their place.
+        // Announce the unassigned agents first, because the new agent replaces them.
         self.announce(reassigned).await;
         self.tell_agent_status(agent, AgentStatus::Connected).await;
         self.presence_of(&arrival.region, now).await?;
@@ -155,12 +155,12 @@ impl ProjectFleet<'_> {
         directory.agents_mut().insert(agent, view);
     }
 
-    /// All that an agent is to check, and the revision of it.
+    /// An agent's complete assignment and its revision.
     pub(crate) fn snapshot(&self, agent: AgentId) -> Snapshot {
         self.assignments.snapshot(agent)
     }
 
-    /// The session of an agent is over.
+    /// Handles the end of an agent's session.
     pub(crate) async fn disconnect(
         &mut self,
         agent: AgentId,
@@ -259,7 +259,7 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// Outside of commands there is nobody to refuse to.
+/// For internal operations, which have no caller: logs a rejection and propagates a store failure.
 pub(super) fn store(result: Result<(), Failure>) -> anyhow::Result<()> {
     match result {
         Ok(()) => Ok(()),

@@ -1,8 +1,8 @@
-//! Commands on tokens of the API.
+//! Commands that create and revoke API tokens.
 //!
-//! What is done with a token stands under its name in the audit log and in incidents, so no two good
-//! tokens have the same one. The last good token of role admin cannot be revoked: nobody could
-//! administer the coordinator without it.
+//! The audit log and incidents identify a token by its label, so labels are unique among valid
+//! tokens. The last valid admin token of `default` cannot be revoked, because it is needed to
+//! administer the coordinator.
 
 use std::time::Duration;
 
@@ -17,19 +17,18 @@ use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::{ApiTokenRecord, Change, Role};
 use crate::token;
 
-/// A token that is to be made.
+/// An API token to create.
 #[derive(Clone, Debug)]
 pub struct NewApiToken {
-    /// What it may do.
     pub role: Role,
-    /// Its name; may be empty.
+    /// The token's name. May be empty.
     pub label: String,
-    /// How long it is good; `None`: until it is revoked.
+    /// The lifetime, or `None` for no expiry.
     pub ttl: Option<Duration>,
 }
 
 impl NewApiToken {
-    /// One that may do everything until it is revoked.
+    /// An admin token that does not expire.
     #[must_use]
     pub fn admin(label: &str) -> Self {
         Self {
@@ -47,7 +46,8 @@ impl ProjectFleet<'_> {
         new: NewApiToken,
     ) -> Result<(ApiTokenRecord, String), Failure> {
         let now = self.context.clock.now();
-        // What the process makes for itself replaces one whose secret was lost: the name stays.
+        // The coordinator's own tokens replace those whose secret was lost, so they may reuse a
+        // label.
         if *by != Actor::coordinator() {
             self.free_label(&new.label, now)?;
         }
@@ -123,12 +123,12 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) fn free_label(&self, label: &str, now: Time) -> Result<(), CommandError> {
-        // Who reads the audit log must be able to tell tokens from what acts without one.
-        let own = [Actor::coordinator(), Actor::slug_ping()];
-        let is_own = own.iter().any(|actor| actor.name == label);
+        // The audit log must distinguish tokens from the built-in actors.
+        let built_in = [Actor::coordinator(), Actor::slug_ping()];
+        let is_reserved = built_in.iter().any(|actor| actor.name == label);
         let all = self.directory.read().api_tokens();
-        let mut good = all.iter().filter(|t| t.is_good(now));
-        if is_own || (!label.is_empty() && good.any(|t| is_same(&t.label, label))) {
+        let mut valid = all.iter().filter(|t| t.is_good(now));
+        if is_reserved || (!label.is_empty() && valid.any(|t| is_same(&t.label, label))) {
             return Err(CommandError::Exists {
                 object: Object::Token,
                 name: label.to_owned(),
@@ -138,7 +138,7 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// A token by id, or by name: the good one of that name, else the only one.
+/// Finds a token by ID or label. A valid token takes precedence over others with the same label.
 fn find(
     all: &[ApiTokenRecord],
     reference: &str,
@@ -153,8 +153,8 @@ fn find(
         .iter()
         .filter(|t| !t.label.is_empty() && is_same(&t.label, reference))
         .collect();
-    let good: Vec<_> = named.iter().filter(|t| t.is_good(now)).collect();
-    match (good.as_slice(), named.as_slice()) {
+    let valid: Vec<_> = named.iter().filter(|t| t.is_good(now)).collect();
+    match (valid.as_slice(), named.as_slice()) {
         ([only], _) => Ok((**only).clone()),
         ([], [only]) => Ok((*only).clone()),
         ([], []) => Err(not_found(Object::Token, reference)),

@@ -1,4 +1,4 @@
-//! A plan carried out: everything it saves and removes in one commit, or nothing.
+//! Applies a configuration plan atomically, in one commit.
 
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ use crate::engine::owner::ShardMessage;
 use crate::store::Change;
 
 impl ProjectFleet<'_> {
-    /// Nothing is checked again: the mark says that what the plan was made on still is.
+    /// Drafts are not validated again, because a matching etag shows that the plan is still
+    /// current.
     pub(crate) async fn apply_plan(&mut self, by: &Actor, mut plan: Plan) -> Result<(), Failure> {
         if self.directory.read().configuration_etag() != plan.etag {
             return Err(CommandError::Conflict {
@@ -59,9 +60,9 @@ impl ProjectFleet<'_> {
         self.close_all(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
         let now = self.context.clock.now();
-        let gone: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
+        let to_remove: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
         let saved = plan.monitors.iter().map(|save| &save.now);
-        let mut reassigned = self.assignments.reassign(saved, &gone, now);
+        let mut reassigned = self.assignments.reassign(saved, &to_remove, now);
         changes.append(&mut reassigned.changes);
         self.commit(changes).await?;
         for save in &plan.heartbeats {
@@ -86,8 +87,8 @@ impl ProjectFleet<'_> {
             .monitors
             .iter()
             .map(|save| (Some(&*save.now), save.former.as_deref()));
-        let gone = plan.gone.iter().map(|gone| (None, Some(&**gone)));
-        self.count_monitors(saved.chain(gone), now).await?;
+        let to_remove = plan.gone.iter().map(|to_remove| (None, Some(&**to_remove)));
+        self.count_monitors(saved.chain(to_remove), now).await?;
         self.announce(reassigned).await;
         Ok(())
     }
@@ -105,10 +106,10 @@ impl ProjectFleet<'_> {
         self.commit(vec![entry]).await
     }
 
-    /// What is open closes first, as when one monitor is removed.
-    pub(super) async fn close_all(&self, gone: &[Arc<Monitor>]) -> Result<(), Failure> {
-        let mut waiting = Vec::with_capacity(gone.len());
-        for monitor in gone {
+    /// Resolves the open incidents of monitors that are about to be removed.
+    pub(super) async fn close_all(&self, to_remove: &[Arc<Monitor>]) -> Result<(), Failure> {
+        let mut waiting = Vec::with_capacity(to_remove.len());
+        for monitor in to_remove {
             let (done, closed) = oneshot::channel();
             let removed = ShardMessage::Removed {
                 monitor: monitor.id,
@@ -137,14 +138,14 @@ impl ProjectFleet<'_> {
         for save in &plan.status_pages {
             directory.put_status_page(save.now.clone());
         }
-        for gone in &plan.gone {
-            directory.remove_monitor(gone.id);
+        for to_remove in &plan.gone {
+            directory.remove_monitor(to_remove.id);
         }
         for save in &plan.monitors {
             directory.put_monitor(Arc::clone(&save.now));
         }
-        for gone in &plan.gone_heartbeats {
-            directory.remove_heartbeat(gone.id);
+        for to_remove in &plan.gone_heartbeats {
+            directory.remove_heartbeat(to_remove.id);
         }
         for save in &plan.heartbeats {
             directory.put_heartbeat(Arc::clone(&save.now));
@@ -164,7 +165,7 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// What is committed: each object with its audit entry.
+/// The plan's store changes, each object with its audit entries.
 pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
     let mut changes = Vec::new();
     let detail = plan.audit_detail.as_deref().unwrap_or("apply");
@@ -184,9 +185,9 @@ pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
     };
     for save in &plan.regions {
         let id = save.now.region.to_string();
-        let what = if save.former.is_some() { "set" } else { "add" };
+        let verb = if save.former.is_some() { "set" } else { "add" };
         let change = Change::PutRegion(save.now.clone());
-        enter(change, "region", &[what], id.clone(), &id);
+        enter(change, "region", &[verb], id.clone(), &id);
     }
     for save in &plan.channels {
         let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
@@ -204,9 +205,9 @@ pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
         let actions = audit::monitor_actions(save.former.as_deref(), &save.now);
         enter(change, "monitor", &actions, id, name);
     }
-    for gone in &plan.gone {
-        let (id, name) = (gone.id.to_string(), gone.spec.name.as_str());
-        let change = Change::RemoveMonitor(gone.id);
+    for to_remove in &plan.gone {
+        let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
+        let change = Change::RemoveMonitor(to_remove.id);
         enter(change, "monitor", &["remove"], id, name);
     }
     for save in &plan.heartbeats {
@@ -215,9 +216,9 @@ pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
         let actions = audit::heartbeat_actions(save.former.as_deref(), &save.now);
         enter(change, "heartbeat", &actions, id, name);
     }
-    for gone in &plan.gone_heartbeats {
-        let (id, name) = (gone.id.to_string(), gone.spec.name.as_str());
-        let change = Change::RemoveHeartbeat(gone.id);
+    for to_remove in &plan.gone_heartbeats {
+        let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
+        let change = Change::RemoveHeartbeat(to_remove.id);
         enter(change, "heartbeat", &["remove"], id, name);
     }
     for save in &plan.status_pages {

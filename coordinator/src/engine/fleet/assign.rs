@@ -1,5 +1,5 @@
-//! Who checks what: the assignments of all agents, their revisions and digests, and what changes
-//! in them when monitors or agents come and go.
+//! Assigns monitors to agents. Tracks each assignment's revision and digest, and computes the
+//! deltas when monitors or agents change.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::engine::owner::AgentStatusChange;
 use crate::engine::projects::Projects;
 use crate::store::{AssignmentSpan, Change, HistoryRecord};
 
-/// Every shard: this coordinator owns all.
+/// The scope that covers all shards, all of which this coordinator owns.
 const ALL_SHARDS: u64 = 0;
 
-/// What each agent gets and loses.
+/// The upserted and the removed monitors of each agent.
 type Deltas = BTreeMap<AgentId, (Vec<MonitorId>, Vec<MonitorId>)>;
 
 #[derive(Debug, Default)]
@@ -32,28 +32,28 @@ struct Of {
     /// Until when it is expected to reconnect after its whole region was disconnected.
     awaited_until: Option<Time>,
     revoked: bool,
-    /// What it can do; monitors that need more go to others.
+    /// Monitors that need other capabilities are assigned to other agents.
     capabilities: Vec<String>,
     /// The monitors of its region for which it lacks a capability.
     unsupported: BTreeSet<MonitorId>,
     revision: u64,
     digest: AssignmentDigest,
-    /// Ordered, so that the same events have the same effects.
+    /// Ordered for determinism.
     set: BTreeMap<MonitorId, (Placement, Time)>,
 }
 
-/// What a change of assignments brings.
+/// The effects of a reassignment.
 #[derive(Default)]
 pub(crate) struct Reassigned {
     /// To be committed.
     pub(crate) changes: Vec<Change>,
-    /// To be told to shard owners.
+    /// To be sent to the shard owners.
     pub(crate) moved: Vec<AgentStatusChange>,
-    /// To be told to agents.
+    /// To be sent to the agents.
     pub(crate) deltas: Vec<(AgentId, Delta)>,
 }
 
-/// See the module.
+/// The monitor assignments of all agents.
 pub(crate) struct Assignments {
     projects: Projects,
     epoch: Epoch,
@@ -65,7 +65,6 @@ pub(crate) struct Assignments {
 }
 
 impl Assignments {
-    /// Nobody checks anything yet.
     pub(crate) fn new(epoch: Epoch, revision: u64, projects: Projects) -> Self {
         Self {
             projects,
@@ -77,23 +76,23 @@ impl Assignments {
         }
     }
 
-    /// An agent is known, or stands otherwise than before.
+    /// Adds an agent, or updates its region and disconnection time.
     pub(crate) fn set_agent(&mut self, agent: AgentId, region: &Region, lost: Option<Time>) {
         let revision = self.revision;
-        let of = self.agents.entry(agent).or_insert_with(|| Of {
+        let state = self.agents.entry(agent).or_insert_with(|| Of {
             revision,
             ..Of::default()
         });
-        of.region = Some(region.clone());
-        of.lost_since = lost;
-        of.awaited_until = None;
+        state.region = Some(region.clone());
+        state.lost_since = lost;
+        state.awaited_until = None;
     }
 
     /// Records when a known agent connected for the first time.
     pub(crate) fn set_first_seen(&mut self, agent: AgentId, first_seen: Time) {
-        if let Some(of) = self.agents.get_mut(&agent) {
+        if let Some(state) = self.agents.get_mut(&agent) {
             // The clock may have been set back since the time was stored.
-            of.first_seen = Some(of.lost_since.map_or(first_seen, |at| at.min(first_seen)));
+            state.first_seen = Some(state.lost_since.map_or(first_seen, |at| at.min(first_seen)));
         }
     }
 
@@ -104,8 +103,8 @@ impl Assignments {
         let last = last_to_leave(&members.unwrap_or_default());
         if last.contains(&agent) {
             for other in &last {
-                if let Some(of) = self.agents.get_mut(other) {
-                    of.awaited_until = Some(now + RECONNECT_GRACE);
+                if let Some(state) = self.agents.get_mut(other) {
+                    state.awaited_until = Some(now + RECONNECT_GRACE);
                 }
             }
         }
@@ -118,8 +117,8 @@ impl Assignments {
 
     /// Whether a disconnected agent is expected to reconnect shortly.
     pub(super) fn is_awaited(&self, agent: AgentId, now: Time) -> bool {
-        let of = self.agents.get(&agent);
-        of.is_some_and(|of| of.awaited_until > Some(now))
+        let state = self.agents.get(&agent);
+        state.is_some_and(|state| state.awaited_until > Some(now))
     }
 
     /// Removes an agent that has no monitors.
@@ -161,52 +160,52 @@ impl Assignments {
         reassigned
     }
 
-    /// What a known agent can do; says whether that changed. The next reassignment goes by it.
+    /// Sets a known agent's capabilities for the next reassignment. Returns whether they changed.
     pub(crate) fn set_capabilities(&mut self, agent: AgentId, capabilities: &[String]) -> bool {
-        let Some(of) = self.agents.get_mut(&agent) else {
+        let Some(state) = self.agents.get_mut(&agent) else {
             return false;
         };
-        let changes = of.capabilities != capabilities;
-        of.capabilities = capabilities.to_vec();
-        changes
+        let has_changed = state.capabilities != capabilities;
+        state.capabilities = capabilities.to_vec();
+        has_changed
     }
 
-    /// The wall clock was set forward by so many milliseconds: agents are lost for as long as before.
+    /// Shifts all timestamps after a wall clock change, which preserves disconnection durations.
     pub(crate) fn clock_set(&mut self, by_millis: i64) {
-        for of in self.agents.values_mut() {
+        for state in self.agents.values_mut() {
             for at in [
-                &mut of.first_seen,
-                &mut of.lost_since,
-                &mut of.awaited_until,
+                &mut state.first_seen,
+                &mut state.lost_since,
+                &mut state.awaited_until,
             ] {
                 *at = at.map(|at| at.moved(by_millis));
             }
         }
     }
 
-    /// An agent may not come back; the next reassignment takes its monitors away.
+    /// Marks an agent as revoked. The next reassignment moves its monitors.
     pub(crate) fn revoke(&mut self, agent: AgentId) {
-        if let Some(of) = self.agents.get_mut(&agent) {
-            of.revoked = true;
+        if let Some(state) = self.agents.get_mut(&agent) {
+            state.revoked = true;
         }
     }
 
-    /// What an agent has to check, whole.
+    /// An agent's complete assignment.
     pub(crate) fn snapshot(&self, agent: AgentId) -> Snapshot {
-        let Some(of) = self.agents.get(&agent) else {
+        let Some(state) = self.agents.get(&agent) else {
             let position = self.position(self.revision, AssignmentDigest::EMPTY);
             return Snapshot {
                 position,
                 monitors: Vec::new(),
             };
         };
-        let monitors = of
+        let monitors = state
             .set
             .values()
             .map(|(a, _)| Assigned::from(a.assignment()))
             .collect();
         Snapshot {
-            position: self.position(of.revision, of.digest),
+            position: self.position(state.revision, state.digest),
             monitors,
         }
     }
@@ -215,24 +214,24 @@ impl Assignments {
         self.agents.get(&agent)?.region.as_ref()
     }
 
-    /// How many monitors an agent has to check.
+    /// The number of monitors assigned to an agent.
     pub(crate) fn count(&self, agent: AgentId) -> usize {
-        self.agents.get(&agent).map_or(0, |of| of.set.len())
+        self.agents.get(&agent).map_or(0, |state| state.set.len())
     }
 
     /// The revision of an agent's assignment.
     pub(crate) fn revision_of(&self, agent: AgentId) -> u64 {
         self.agents
             .get(&agent)
-            .map_or(self.revision, |of| of.revision)
+            .map_or(self.revision, |state| state.revision)
     }
 
-    /// The monitors of an agent, each with the status that it has now.
+    /// A change to `status` for each of the agent's monitors.
     pub(crate) fn statuses(&self, agent: AgentId, status: AgentStatus) -> Vec<AgentStatusChange> {
-        let Some(of) = self.agents.get(&agent) else {
+        let Some(state) = self.agents.get(&agent) else {
             return Vec::new();
         };
-        let Some(region) = &of.region else {
+        let Some(region) = &state.region else {
             return Vec::new();
         };
         let moved = |&monitor: &MonitorId| AgentStatusChange {
@@ -241,15 +240,14 @@ impl Assignments {
             region: region.clone(),
             status,
         };
-        of.set.keys().map(moved).collect()
+        state.set.keys().map(moved).collect()
     }
 
-    /// Deals out these monitors anew, by the agents as they stand. `monitors` are as they are now;
-    /// `gone` are no longer to be checked by anybody.
+    /// Assigns the current versions of `monitors` to the current agents, and unassigns `removed`.
     pub(crate) fn reassign<'a>(
         &mut self,
         monitors: impl IntoIterator<Item = &'a Arc<Monitor>>,
-        gone: &[MonitorId],
+        removed: &[MonitorId],
         now: Time,
     ) -> Reassigned {
         let by_region = self.pools(now);
@@ -259,14 +257,14 @@ impl Assignments {
         let mut deltas: Deltas = BTreeMap::new();
         for monitor in monitors {
             self.record_unsupported(monitor);
-            let wanted = self.wanted(monitor, &by_region);
-            self.deal(monitor.id, wanted, now, &mut out, &mut deltas);
+            let desired = self.wanted(monitor, &by_region);
+            self.deal(monitor.id, desired, now, &mut out, &mut deltas);
         }
-        for &monitor in gone {
+        for &monitor in removed {
             self.deal(monitor, BTreeMap::new(), now, &mut out, &mut deltas);
             self.checked_by.remove(&monitor);
-            for of in self.agents.values_mut() {
-                of.unsupported.remove(&monitor);
+            for state in self.agents.values_mut() {
+                state.unsupported.remove(&monitor);
             }
         }
         self.number(deltas, &mut out);
@@ -275,12 +273,12 @@ impl Assignments {
 
     fn members_by_region(&self, now: Time) -> BTreeMap<Region, Vec<Member>> {
         let mut members: BTreeMap<Region, Vec<Member>> = BTreeMap::new();
-        for (&agent, of) in self.agents.iter().filter(|(_, of)| !of.revoked) {
-            if let Some(region) = &of.region {
+        for (&agent, state) in self.agents.iter().filter(|(_, state)| !state.revoked) {
+            if let Some(region) = &state.region {
                 members.entry(region.clone()).or_default().push(Member {
                     agent,
-                    first_seen: of.first_seen.unwrap_or(Time::EPOCH),
-                    lost_since: of.lost_since,
+                    first_seen: state.first_seen.unwrap_or(Time::EPOCH),
+                    lost_since: state.lost_since,
                     awaited: self.is_awaited(agent, now),
                 });
             }
@@ -299,36 +297,36 @@ impl Assignments {
         self.agents
             .get(&agent)
             .into_iter()
-            .flat_map(|of| &of.unsupported)
+            .flat_map(|state| &state.unsupported)
             .copied()
     }
 
     fn record_unsupported(&mut self, monitor: &Monitor) {
         let spec = &monitor.spec;
-        for of in self.agents.values_mut() {
-            let region = of.region.as_ref().filter(|it| spec.regions.contains(it));
+        for state in self.agents.values_mut() {
+            let region = state.region.as_ref().filter(|it| spec.regions.contains(it));
             let missing = region.and_then(|region| {
                 let public_only = self.projects.is_public_only(monitor.project, region);
-                spec.missing_capability(public_only, &of.capabilities)
+                spec.missing_capability(public_only, &state.capabilities)
             });
             match missing {
-                Some(_) => of.unsupported.insert(monitor.id),
-                None => of.unsupported.remove(&monitor.id),
+                Some(_) => state.unsupported.insert(monitor.id),
+                None => state.unsupported.remove(&monitor.id),
             };
         }
     }
 
-    /// Who should check a monitor, and how.
+    /// The agents that should check a monitor, with their placements.
     fn wanted(
         &self,
         monitor: &Arc<Monitor>,
         by_region: &BTreeMap<Region, Pool>,
     ) -> BTreeMap<AgentId, (Region, Placement)> {
-        let mut wanted = BTreeMap::new();
+        let mut desired = BTreeMap::new();
         if monitor.paused {
-            return wanted;
+            return desired;
         }
-        let meaning = monitor.spec.meaning();
+        let check_hash = monitor.spec.meaning();
         for region in &monitor.spec.regions {
             let Some(pool) = by_region.get(region) else {
                 continue;
@@ -336,53 +334,54 @@ impl Assignments {
             let public_only = self.projects.is_public_only(monitor.project, region);
             let is_able = |agent| !self.agents[&agent].unsupported.contains(&monitor.id);
             let mut chosen = pool.choose(monitor.id, is_able);
-            // The first replica has the region's slot, on which the detection time depends.
+            // The first replica checks at the region's scheduled time, which determines the
+            // detection time.
             chosen.sort_by_key(|&agent| !pool.is_active(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);
             for (replica, agent) in (0..).zip(chosen) {
                 let placement =
-                    Placement::new(monitor, meaning, region, (replica, replicas), public_only);
-                wanted.extend(placement.map(|placement| (agent, (region.clone(), placement))));
+                    Placement::new(monitor, check_hash, region, (replica, replicas), public_only);
+                desired.extend(placement.map(|placement| (agent, (region.clone(), placement))));
             }
         }
-        wanted
+        desired
     }
 
-    /// Brings one monitor to the agents that are wanted for it.
+    /// Moves a monitor to the `desired` agents.
     fn deal(
         &mut self,
         monitor: MonitorId,
-        wanted: BTreeMap<AgentId, (Region, Placement)>,
+        desired: BTreeMap<AgentId, (Region, Placement)>,
         now: Time,
         out: &mut Reassigned,
         deltas: &mut Deltas,
     ) {
-        self.withdraw(monitor, &wanted, now, out, deltas);
-        let checked_by = wanted.keys().copied().collect();
+        self.withdraw(monitor, &desired, now, out, deltas);
+        let checked_by = desired.keys().copied().collect();
         self.checked_by.insert(monitor, checked_by);
-        self.hand_over(monitor, wanted, now, out, deltas);
+        self.hand_over(monitor, desired, now, out, deltas);
     }
 
-    /// Takes one monitor from the agents that are no longer wanted for it.
+    /// Unassigns a monitor from the agents that are not in `desired`.
     fn withdraw(
         &mut self,
         monitor: MonitorId,
-        wanted: &BTreeMap<AgentId, (Region, Placement)>,
+        desired: &BTreeMap<AgentId, (Region, Placement)>,
         now: Time,
         out: &mut Reassigned,
         deltas: &mut Deltas,
     ) {
         let former = self.checked_by.remove(&monitor).unwrap_or_default();
-        for agent in former.iter().filter(|a| !wanted.contains_key(a)) {
-            let Some(of) = self.agents.get_mut(agent) else {
+        for agent in former.iter().filter(|a| !desired.contains_key(a)) {
+            let Some(state) = self.agents.get_mut(agent) else {
                 continue;
             };
-            let Some((was, from)) = of.set.remove(&monitor) else {
+            let Some((previous, from)) = state.set.remove(&monitor) else {
                 continue;
             };
-            of.digest.remove(monitor, was.spec_hash());
-            let region = of.region.clone();
-            let status = if of.revoked {
+            state.digest.remove(monitor, previous.spec_hash());
+            let region = state.region.clone();
+            let status = if state.revoked {
                 AgentStatus::Revoked
             } else {
                 AgentStatus::Unassigned
@@ -390,7 +389,7 @@ impl Assignments {
             deltas.entry(*agent).or_default().1.push(monitor);
             let Some(region) = region else { continue };
             out.changes
-                .push(span(&was, *agent, &region, from, Some(now)));
+                .push(span(&previous, *agent, &region, from, Some(now)));
             out.moved.push(AgentStatusChange {
                 monitor,
                 agent: *agent,
@@ -400,48 +399,48 @@ impl Assignments {
         }
     }
 
-    /// Brings one monitor, as it is now, to the agents that do not have it so.
+    /// Assigns a monitor to the `desired` agents that lack its current version.
     fn hand_over(
         &mut self,
         monitor: MonitorId,
-        wanted: BTreeMap<AgentId, (Region, Placement)>,
+        desired: BTreeMap<AgentId, (Region, Placement)>,
         now: Time,
         out: &mut Reassigned,
         deltas: &mut Deltas,
     ) {
-        for (agent, (region, placement)) in wanted {
-            let Some(of) = self.agents.get_mut(&agent) else {
+        for (agent, (region, placement)) in desired {
+            let Some(state) = self.agents.get_mut(&agent) else {
                 continue;
             };
-            let had = match of.set.get_mut(&monitor) {
-                Some((was, _)) if was.spec_hash() == placement.spec_hash() => {
+            let existing = match state.set.get_mut(&monitor) {
+                Some((previous, _)) if previous.spec_hash() == placement.spec_hash() => {
                     // Releases the previous version of the monitor.
-                    *was = placement;
+                    *previous = placement;
                     continue;
                 }
-                had => had.cloned(),
+                existing => existing.cloned(),
             };
             let mut from = now;
-            if let Some((was, since)) = &had {
-                of.digest.remove(monitor, was.spec_hash());
-                if was.interval() == placement.interval() {
+            if let Some((previous, since)) = &existing {
+                state.digest.remove(monitor, previous.spec_hash());
+                if previous.interval() == placement.interval() {
                     from = *since;
                 } else {
                     out.changes
-                        .push(span(was, agent, &region, *since, Some(now)));
+                        .push(span(previous, agent, &region, *since, Some(now)));
                 }
             }
             if from == now {
                 out.changes
                     .push(span(&placement, agent, &region, now, None));
             }
-            of.digest.add(monitor, placement.spec_hash());
-            let status = of
+            state.digest.add(monitor, placement.spec_hash());
+            let status = state
                 .lost_since
                 .map_or(AgentStatus::Connected, AgentStatus::Lost);
             deltas.entry(agent).or_default().0.push(monitor);
-            of.set.insert(monitor, (placement, from));
-            if had.is_none() {
+            state.set.insert(monitor, (placement, from));
+            if existing.is_none() {
                 out.moved.push(AgentStatusChange {
                     monitor,
                     agent,
@@ -452,7 +451,7 @@ impl Assignments {
         }
     }
 
-    /// One new revision for all agents whose assignment changed.
+    /// Allocates one new revision, and builds the delta of each agent whose assignment changed.
     fn number(&mut self, deltas: Deltas, out: &mut Reassigned) {
         if deltas.is_empty() {
             return;
@@ -460,14 +459,14 @@ impl Assignments {
         self.revision += 1;
         out.changes.push(Change::SetRevision(self.revision));
         for (agent, (upserts, removes)) in deltas {
-            let Some(of) = self.agents.get_mut(&agent) else {
+            let Some(state) = self.agents.get_mut(&agent) else {
                 continue;
             };
-            let prev_revision = of.revision;
-            of.revision = self.revision;
-            let of = &self.agents[&agent];
-            let position = self.position(self.revision, of.digest);
-            let upserts = upserts.iter().map(|id| of.set[id].0.assignment().into());
+            let prev_revision = state.revision;
+            state.revision = self.revision;
+            let state = &self.agents[&agent];
+            let position = self.position(self.revision, state.digest);
+            let upserts = upserts.iter().map(|id| state.set[id].0.assignment().into());
             let delta = Delta::new(position, prev_revision, upserts, removes);
             out.deltas.push((agent, delta));
         }

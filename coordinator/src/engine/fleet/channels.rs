@@ -1,4 +1,4 @@
-//! Commands on channels.
+//! Commands that manage and test channels, and resend their notifications.
 
 use vigilmon_common::fleet::system::project_key;
 use vigilmon_common::id::ChannelId;
@@ -17,25 +17,26 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
 use crate::store::{Change, DeliveryRecord};
 
-/// A settled message as a row of its own: the same key and body, tried anew. It owes nobody a copy.
+/// A new outbox entry that repeats a finished delivery with the same idempotency key and body. It
+/// sends no fallback copy.
 fn row_again(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
     let is_test = record.is_test();
-    let kept = record.message?;
+    let message = record.message?;
     let subject = match record.incident {
         Some(incident) => RowSubject::Incident(incident),
         None if is_test => RowSubject::Test(record.key.clone()),
         None => RowSubject::Warning(resent_warning_id(&record.key)),
     };
     Some(Row {
-        purpose: kept.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
+        purpose: message.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
         event: record.event,
-        body: kept.body,
-        region_names: kept.region_names,
+        body: message.body,
+        region_names: message.region_names,
         recipients: Recipients {
             only: record.receiver,
             without: Vec::new(),
         },
-        ..Row::new(id, record.key, (subject, kept.seq), record.channel, now)
+        ..Row::new(id, record.key, (subject, message.seq), record.channel, now)
     })
 }
 
@@ -105,7 +106,8 @@ impl ProjectFleet<'_> {
         Ok(saved)
     }
 
-    /// Nothing will say that a channel of this name works again: what is open about it ends.
+    /// Resolves the `channel_failing` incident of a name that is no longer used and so cannot
+    /// recover.
     async fn no_longer_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
         let key = project_key(self.project.id, ReasonCode::ChannelFailing, name.as_str());
         self.close_system(&key, now).await
@@ -165,7 +167,7 @@ impl ProjectFleet<'_> {
         Ok(key)
     }
 
-    /// Puts a settled message into the outbox again, under its key.
+    /// Queues a finished delivery again, with the same idempotency key.
     pub(crate) async fn resend_delivery(
         &mut self,
         by: &Actor,

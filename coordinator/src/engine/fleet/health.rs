@@ -1,4 +1,4 @@
-//! What the fleet owner tracks for each project in order to open and resolve its system incidents.
+//! Per-project state from which the fleet owner opens and resolves system incidents.
 //!
 //! A project that was created after the start has no entry until it has a monitor or an agent.
 

@@ -1,5 +1,5 @@
-//! Commands on heartbeats. Whoever owns their deadlines is told of what was committed before
-//! anybody can find it: no ping comes before its heartbeat.
+//! Commands that manage heartbeats. A committed heartbeat is sent to the heartbeat owner before it
+//! is added to the directory, so that no ping can arrive ahead of it.
 
 use std::sync::Arc;
 
@@ -20,7 +20,8 @@ use crate::engine::command::{Actor, CommandError, Object, not_found, same_versio
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::store::Change;
 
-/// Heartbeats that pings by slug may make: who has the key must not fill the store.
+/// Maximum number of heartbeats that slug pings may create, so that a ping key cannot fill the
+/// store.
 pub const CREATED_BY_SLUG_MAX: usize = 100;
 
 impl ProjectFleet<'_> {
@@ -106,7 +107,7 @@ impl ProjectFleet<'_> {
         etag: Option<u64>,
     ) -> Result<(), Failure> {
         let former = self.find_heartbeat(reference, etag)?;
-        // As of monitors: what is open closes first.
+        // As for monitors, resolve the open incident first.
         let closed = self.close_heartbeats(std::slice::from_ref(&former)).await?;
         let now = self.context.clock.now();
         let object = format!("heartbeat {}", former.id);
@@ -126,14 +127,14 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Closes what is open of heartbeats that are about to go; what of their pings is then to be
-    /// forgotten by [`Self::forget_pings`], once that they are gone is committed.
+    /// Resolves the open incidents of heartbeats that are about to be removed. Pass the result to
+    /// [`Self::delete_pings`] once the removal is committed.
     pub(super) async fn close_heartbeats(
         &self,
-        gone: &[Arc<Heartbeat>],
+        heartbeats: &[Arc<Heartbeat>],
     ) -> Result<Vec<Closed>, Failure> {
-        let mut waiting = Vec::with_capacity(gone.len());
-        for heartbeat in gone {
+        let mut waiting = Vec::with_capacity(heartbeats.len());
+        for heartbeat in heartbeats {
             let (done, closed) = oneshot::channel();
             let heartbeat = heartbeat.id;
             self.tell_heartbeats(HeartbeatMessage::Removed { heartbeat, done })
@@ -148,22 +149,21 @@ impl ProjectFleet<'_> {
         Ok(all)
     }
 
-    /// The pings of heartbeats that are gone go too.
-    pub(super) async fn forget_pings(&self, gone: Vec<Closed>) -> Result<(), Failure> {
-        for Closed { heartbeat, bodies } in gone {
+    /// Deletes the pings of removed heartbeats.
+    pub(super) async fn forget_pings(&self, heartbeats: Vec<Closed>) -> Result<(), Failure> {
+        for Closed { heartbeat, bodies } in heartbeats {
             let removed = self.context.stores.history.remove_pings(heartbeat, bodies);
             removed.await.map_err(|e| Failure::Store(e.into()))?;
         }
         Ok(())
     }
 
-    /// Tells the owner of heartbeats.
     pub(super) async fn tell_heartbeats(&self, message: HeartbeatMessage) {
-        // An error says that the engine stops.
+        // Sending fails only while the engine is stopping.
         let _ = self.heartbeats.send(message).await;
     }
 
-    /// Commits a saved heartbeat and tells everybody whom it concerns.
+    /// Commits a heartbeat, and updates its owner, the directory and references to it.
     pub(super) async fn save_heartbeat(
         &mut self,
         by: &Actor,
@@ -213,7 +213,7 @@ impl ProjectFleet<'_> {
             .map_err(Problems::from)
     }
 
-    /// Monitors and heartbeats share one name space.
+    /// Monitors and heartbeats share one namespace.
     pub(super) fn refuse_taken(
         &self,
         name: &Name,
@@ -240,9 +240,9 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// A heartbeat that is about to go, as its owner let go of it.
+/// A heartbeat that its owner has released for removal.
 pub(super) struct Closed {
     heartbeat: MonitorId,
-    /// The pings of which bodies are kept.
+    /// The pings whose bodies are stored.
     bodies: Vec<u64>,
 }

@@ -1,9 +1,9 @@
-//! The fleet owner: the one place that changes what exists (monitors, channels, routes, regions,
-//! tokens), who checks what, and system incidents.
+//! The fleet owner: the single writer of the configuration (monitors, channels, routes, regions,
+//! tokens), agent assignments and system incidents.
 //!
-//! A command is checked against the directory, committed in one batch with its audit entry and the
-//! assignments that it changes, and only then told: to the directory, to the shard owners, to the
-//! agents. Shard owners are told before agents, so that no result comes before its status.
+//! A command is validated against the directory, and committed in one batch with its audit entry
+//! and assignment changes. Only then is it published to the directory, the shard owners and the
+//! agents. Shard owners come before agents, so that no result arrives before its agent's status.
 
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
@@ -74,13 +74,13 @@ pub(crate) use regions::RegionSettings;
 use assign::Assignments;
 use health::Health;
 
-/// Messages that may wait for the fleet owner; senders wait beyond.
+/// Mailbox capacity. Senders wait while it is full.
 pub(crate) const MAILBOX: usize = 1024;
-/// How often time alone is looked at.
+/// The interval of periodic work.
 const TICK: Duration = Duration::from_millis(500);
 
-/// What the fleet owner carries out in its turn. A mailbox and not a lock: a caller that gives up
-/// must not cut a commit in two.
+/// A closure that the fleet owner runs. Commands use a mailbox instead of a lock, so that a
+/// canceled caller cannot interrupt a commit.
 pub(crate) type Command =
     Box<dyn for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, anyhow::Result<()>> + Send>;
 
@@ -91,7 +91,7 @@ pub(crate) fn command<T: Send + 'static>(
     + Send
     + 'static,
 ) -> (Command, oneshot::Receiver<Result<T, CommandError>>) {
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     let project = Arc::clone(project);
     let command: Command = Box::new(move |fleet| {
         Box::pin(async move {
@@ -100,7 +100,7 @@ pub(crate) fn command<T: Send + 'static>(
                 Some(project) => run(&mut fleet.in_project(project)).await,
                 None => Err(not_found(Object::Project, project.settings().name.as_str()).into()),
             };
-            let (answer, ended) = match result {
+            let (response, ended) = match result {
                 Ok(value) => (Ok(value), Ok(())),
                 Err(Failure::Refused(error)) => (Err(error), Ok(())),
                 Err(Failure::Store(error)) => {
@@ -108,16 +108,16 @@ pub(crate) fn command<T: Send + 'static>(
                     (Err(unavailable), Err(error))
                 }
             };
-            if let Err(Err(error)) = reply.send(answer) {
+            if let Err(Err(error)) = reply.send(response) {
                 tracing::debug!(%error, "command failed after its caller stopped waiting");
             }
             ended
         })
     });
-    (command, answer)
+    (command, response)
 }
 
-/// Owns the fleet.
+/// The state of the fleet owner task.
 pub(crate) struct Fleet {
     context: EngineContext,
     owners: Arc<[mpsc::Sender<ShardMessage>]>,
@@ -135,7 +135,6 @@ pub(crate) struct Fleet {
 }
 
 impl Fleet {
-    /// Takes what the start made.
     pub(crate) fn new(
         context: EngineContext,
         owners: Arc<[mpsc::Sender<ShardMessage>]>,
@@ -159,7 +158,7 @@ impl Fleet {
         }
     }
 
-    /// Serves the mailbox until `stop`, then what still waits in it.
+    /// Processes commands until `stop` is canceled, and then drains the mailbox.
     pub(crate) async fn run(
         mut self,
         mut mailbox: mpsc::Receiver<Command>,
@@ -167,7 +166,7 @@ impl Fleet {
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
         agents::store(self.log_stored_windows().await)?;
-        // What the start found counts as news.
+        // Also process the downtime found at startup.
         downtime.mark_changed();
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
@@ -211,7 +210,7 @@ impl Fleet {
         self.in_project(Arc::clone(self.context.projects.default_project()))
     }
 
-    /// Where the clock was set since the last look, all that is held goes with it.
+    /// Shifts all timestamps if the wall clock was changed since the last call.
     fn follow_clock(&mut self) {
         let (_, Some(by_millis)) = self.steps.now() else {
             return;
@@ -227,7 +226,7 @@ impl Fleet {
         }
     }
 
-    /// Commits; a storage error ends the process by the supervisor.
+    /// Commits changes. On a store error, the supervisor ends the process.
     async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
         let mailings = &self.context.mailings;
         let page_effects = mailings.prepare(&mut changes, self.context.clock.now());
@@ -241,9 +240,9 @@ impl Fleet {
         Ok(())
     }
 
-    /// Tells the owner of a monitor.
+    /// Sends a message to a monitor's shard owner.
     async fn tell(&self, monitor: MonitorId, message: ShardMessage) {
-        // An error says that the engine stops.
+        // Sending fails only while the engine is stopping.
         let _ = self.owners[owner_of(monitor, self.owners.len())]
             .send(message)
             .await;
@@ -315,9 +314,9 @@ impl DerefMut for ProjectFleet<'_> {
     }
 }
 
-/// Why a command was not carried out: refused, or the store failed under it.
+/// The reason that a command failed.
 pub(crate) enum Failure {
-    /// Refused: nothing changed.
+    /// The command was rejected, and nothing changed.
     Refused(CommandError),
     /// The store failed: the process must end.
     Store(anyhow::Error),

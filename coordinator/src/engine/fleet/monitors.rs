@@ -1,4 +1,4 @@
-//! Commands on monitors.
+//! Commands that create, update and remove monitors.
 
 use std::sync::Arc;
 
@@ -71,8 +71,8 @@ impl ProjectFleet<'_> {
         etag: Option<u64>,
     ) -> Result<(), Failure> {
         let former = self.find(reference, etag)?;
-        // What is open closes first: a crash between leaves a monitor without an incident, never
-        // an incident without a monitor.
+        // Resolve the open incident first, so that a crash in between never leaves an incident
+        // without its monitor.
         let (done, closed) = oneshot::channel();
         self.tell(
             former.id,
@@ -109,7 +109,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Commits a saved monitor and tells everybody whom it concerns.
+    /// Commits a monitor, and updates the directory, its owner, references to it and its agents.
     async fn save(
         &mut self,
         by: &Actor,

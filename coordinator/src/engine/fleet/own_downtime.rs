@@ -10,7 +10,7 @@ use vigilmon_common::time::Time;
 use super::{Failure, Fleet};
 use crate::engine::heartbeats::{OwnDowntime, OwnDowntimes};
 
-/// What the incident is about.
+/// The incident's subject.
 const ABOUT: &str = "coordinator";
 
 impl Fleet {
@@ -68,14 +68,13 @@ fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
     })
 }
 
-/// `2026-03-01 10:02:03`.
+/// Formats a time as `2026-03-01 10:02:03`.
 fn moment(at: Time) -> String {
     let text = at.to_rfc3339();
     text.get(..19)
         .map_or(text.clone(), |cut| cut.replace('T', " "))
 }
 
-/// People need no more.
 fn seconds(time: Time) -> Time {
     Time::from_secs(time.as_millis().div_euclid(1000))
 }

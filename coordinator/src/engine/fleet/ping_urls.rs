@@ -1,4 +1,4 @@
-//! Commands on ping URLs: another token for a heartbeat, and the project's key.
+//! Commands that rotate a heartbeat's ping token and set the project's ping key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError};
 use crate::store::{Change, PingKeyRecord};
 
-/// How long a replaced ping token counts yet where the user says nothing.
+/// How long a replaced ping token stays valid by default.
 pub const OVERLAP_DEFAULT: Duration = Duration::from_secs(24 * 3600);
-/// The longest that it may.
+/// The maximum time for which a replaced ping token can stay valid.
 pub const OVERLAP_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 impl ProjectFleet<'_> {
@@ -30,8 +30,8 @@ impl ProjectFleet<'_> {
         if overlap > OVERLAP_MAX {
             let mut problems = Problems::none();
             let message = format!("{} is too long", duration::format(overlap));
-            let most = duration::format(OVERLAP_MAX);
-            problems.add("overlap", message, format!("use at most {most}"));
+            let max = duration::format(OVERLAP_MAX);
+            problems.add("overlap", message, format!("use at most {max}"));
             return Err(problems.into());
         }
         let former = self.find_heartbeat(reference, None)?;
@@ -39,11 +39,11 @@ impl ProjectFleet<'_> {
         if !overlap.is_zero() {
             refuse_third(&former, now)?;
         }
-        let present = former.tokens.iter().find(|token| token.until.is_none());
-        let present = present.filter(|_| !overlap.is_zero()).cloned();
-        let replaced = present.map(|present| PingToken {
+        let current = former.tokens.iter().find(|token| token.until.is_none());
+        let current = current.filter(|_| !overlap.is_zero()).cloned();
+        let replaced = current.map(|current| PingToken {
             until: Some(now + overlap),
-            ..present
+            ..current
         });
         let heartbeat = Heartbeat {
             tokens: std::iter::once(token).chain(replaced).collect(),
@@ -52,7 +52,7 @@ impl ProjectFleet<'_> {
         self.save_heartbeat(by, Some(&former), heartbeat, now).await
     }
 
-    /// Gives the project another key, or its first.
+    /// Creates or replaces the project's ping key.
     pub(crate) async fn set_ping_key(
         &mut self,
         by: &Actor,
@@ -80,26 +80,27 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Gives the project its first key, and answers the one that it then has: of several who ask
-    /// at once, all hear the same.
+    /// Sets the ping key unless the project has one. Returns the stored key, so that concurrent
+    /// callers all get the same one.
     pub(crate) async fn first_ping_key(
         &mut self,
         by: &Actor,
         key: PingKeyRecord,
     ) -> Result<PingKeyRecord, Failure> {
-        let kept = self.directory.read().ping_key().cloned();
-        if let Some(kept) = kept {
-            return Ok(kept);
+        let existing = self.directory.read().ping_key().cloned();
+        if let Some(existing) = existing {
+            return Ok(existing);
         }
         self.set_ping_key(by, key.clone()).await?;
         Ok(key)
     }
 }
 
-/// Two ping URLs count at most, and none that jobs may still use ends unless that was asked for.
+/// At most two ping URLs are valid. Rejects a rotation that would implicitly cut an earlier overlap
+/// short.
 fn refuse_third(former: &Heartbeat, now: Time) -> Result<(), CommandError> {
-    let good = former.tokens.iter().filter(|token| token.is_good(now));
-    match good.filter_map(|token| token.until).max() {
+    let valid = former.tokens.iter().filter(|token| token.is_good(now));
+    match valid.filter_map(|token| token.until).max() {
         None => Ok(()),
         Some(until) => Err(CommandError::Refused {
             message: format!(

@@ -121,10 +121,10 @@ impl ProjectFleet<'_> {
             return Ok(());
         }
         let (down, unknown) = self.affected(region, since, now).await;
-        let shown = self.directory.read().display_name(region);
+        let display_name = self.directory.read().display_name(region);
         let count = self.health().monitored.get(region).copied();
         let count = counted(count.unwrap_or_default(), "monitor");
-        let mut summary = format!("{shown} has no agent; {count} assigned to it");
+        let mut summary = format!("{display_name} has no agent; {count} assigned to it");
         if !down.is_empty() {
             summary.push_str(&format!(", {} down in other regions", down.len()));
         }

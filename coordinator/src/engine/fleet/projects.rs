@@ -1,4 +1,4 @@
-//! Commands on projects.
+//! Commands that create and update projects.
 
 use std::sync::Arc;
 

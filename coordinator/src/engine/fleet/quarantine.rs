@@ -1,8 +1,9 @@
-//! Quarantined and blind regions. The shard owners are updated after the incident is committed.
+//! Detects and reports quarantined regions, and blind regions, which cannot reach their reference
+//! targets. The shard owners are updated after the incident is committed.
 //!
 //! A region's state is decided once, and stored as an incident of the project that owns the region.
 //! Monitors of untrusted projects do not count toward the quarantine of a shared region. Each other
-//! project that uses the region gets an incident of its own, which has no effect on that state.
+//! project that uses the region gets a separate incident, which has no effect on that state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::engine::owner::ShardMessage;
 use crate::engine::projects::ProjectState;
 
 const CODE: ReasonCode = ReasonCode::RegionQuarantined;
-/// Stands for the name of another project's monitor, which the region's owner must not see.
+/// A placeholder for the name of another project's monitor, which the region's owner must not see.
 const UNNAMED: &str = "";
 
 /// A monitor that fails in one region while the other regions see it up.
@@ -283,13 +284,13 @@ impl ProjectFleet<'_> {
         names: Vec<String>,
         now: Time,
     ) -> Result<(), Failure> {
-        let shown = self.directory.read().display_name(region);
+        let display_name = self.directory.read().display_name(region);
         let failed = match names.len() {
             0 => "monitors of other projects".to_owned(),
             count => counted(count, "monitor"),
         };
         let summary =
-            format!("{shown} is quarantined: {failed} failed there while up in the other regions");
+            format!("{display_name} is quarantined: {failed} failed there while up in the other regions");
         let cause = self.region_cause(region, summary, names, now);
         self.save_quarantine(cause, vec![region.clone()], now).await
     }
@@ -300,14 +301,14 @@ impl ProjectFleet<'_> {
         since: Time,
         now: Time,
     ) -> Result<(), Failure> {
-        let shown = self.directory.read().display_name(region);
+        let display_name = self.directory.read().display_name(region);
         let names = self.unknown_in(region);
         let unknown = match names.len() {
             0 => String::new(),
             1 => "; 1 monitor is unknown".to_owned(),
             count => format!("; {count} monitors are unknown"),
         };
-        let summary = format!("{shown} is blind: its reference targets are unreachable{unknown}");
+        let summary = format!("{display_name} is blind: its reference targets are unreachable{unknown}");
         let cause = self.region_cause(region, summary, names, since);
         self.save_quarantine(cause, Vec::new(), now).await
     }

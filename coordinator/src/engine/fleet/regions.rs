@@ -12,7 +12,7 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::{Change, RegionRecord};
 
-/// Most users of a region that a refusal names.
+/// Maximum number of names per object type in a "region is in use" error.
 const NAMED_MAX: usize = 5;
 const UNASSIGN_ELSEWHERE: &str =
     "remove the region from the monitors of those projects (`--project NAME region unassign`)";
@@ -213,7 +213,7 @@ impl ProjectFleet<'_> {
         }
         let mut named: Vec<_> = users
             .iter()
-            .map(|(what, names, _)| some(what, names))
+            .map(|(noun, names, _)| some(noun, names))
             .collect();
         let mut hints: Vec<_> = users.iter().map(|(_, _, hint)| *hint).collect();
         if let Some(elsewhere) = elsewhere {
@@ -227,14 +227,14 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// `monitors a, b and 3 more`.
-fn some(what: &str, names: &[String]) -> String {
+/// Formats a list such as `monitors a, b and 3 more`.
+fn some(noun: &str, names: &[String]) -> String {
     let shown = names.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>();
     let more = names.len() - shown.len();
     let rest = match more {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    let ending = if names.len() == 1 { "" } else { "s" };
-    format!("{what}{ending} {}{rest}", shown.join(", "))
+    let plural = if names.len() == 1 { "" } else { "s" };
+    format!("{noun}{plural} {}{rest}", shown.join(", "))
 }

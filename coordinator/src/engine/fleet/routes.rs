@@ -1,4 +1,4 @@
-//! Commands on routes.
+//! Commands that save and remove routes.
 
 use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
@@ -17,10 +17,10 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         draft: RouteDraft,
-        over: Option<(RouteId, Option<u64>)>,
+        replaces: Option<(RouteId, Option<u64>)>,
     ) -> Result<Route, Failure> {
         let now = self.context.clock.now();
-        let former = match over {
+        let former = match replaces {
             None => None,
             Some((id, etag)) => Some(self.find_route(id, etag)?),
         };

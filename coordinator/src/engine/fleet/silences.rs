@@ -1,4 +1,4 @@
-//! Commands on silences.
+//! Commands that create and end silences and maintenance windows.
 
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::name::is_same;
@@ -22,9 +22,9 @@ impl ProjectFleet<'_> {
         let mut silence = draft.check(&*self.directory.read(), id, &by.name, now)?;
         silence.project = self.project.id;
         let all = self.directory.read().silences().to_vec();
-        if let Some(place) = find(&all, &silence.name(), now) {
+        if let Some(index) = find(&all, &silence.name(), now) {
             return Err(CommandError::Exists {
-                object: match all[place].maintenance {
+                object: match all[index].maintenance {
                     Some(_) => Object::Maintenance,
                     None => Object::Silence,
                 },
@@ -68,11 +68,11 @@ impl ProjectFleet<'_> {
     ) -> Result<Silence, Failure> {
         let now = self.context.clock.now();
         let all = self.directory.read().silences().to_vec();
-        let place =
+        let index =
             find(&all, reference, now).ok_or_else(|| not_found(Object::Silence, reference))?;
         let silence = Silence {
             ended_at: Some(now),
-            ..all[place].clone()
+            ..all[index].clone()
         };
         let has_begun = silence.has_begun(now);
         let change = match has_begun {
@@ -91,16 +91,16 @@ impl ProjectFleet<'_> {
     }
 }
 
-/// The name of one that is over is free again.
+/// Ignores ended silences, whose names can be reused.
 fn find(all: &[Silence], reference: &str, now: Time) -> Option<usize> {
     all.iter().position(|one| {
         (is_same(&one.name(), reference) || reference.parse() == Ok(one.id)) && !one.is_over(now)
     })
 }
 
-fn audited(by: &Actor, deed: &str, silence: &Silence, now: Time) -> Change {
+fn audited(by: &Actor, verb: &str, silence: &Silence, now: Time) -> Change {
     let (action, object) = (
-        format!("{}.{deed}", silence.kind()),
+        format!("{}.{verb}", silence.kind()),
         format!("{} {}", silence.kind(), silence.id),
     );
     audit::entry(by, &action, &object, &silence.name(), &silence.reason, now)

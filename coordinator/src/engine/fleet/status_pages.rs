@@ -1,4 +1,4 @@
-//! Commands on status pages.
+//! Commands that manage status pages and their posts.
 
 use std::sync::Arc;
 
@@ -16,12 +16,12 @@ use crate::engine::directory::PublicPage;
 use crate::store::Change;
 
 impl ProjectFleet<'_> {
-    /// Saves a new page, or over the one with this id.
+    /// Creates a page, or replaces the one whose ID and optional etag are in `replaces`.
     pub(crate) async fn save_status_page(
         &mut self,
         by: &Actor,
         draft: StatusPageDraft,
-        over: Option<(StatusPageId, Option<u64>)>,
+        replaces: Option<(StatusPageId, Option<u64>)>,
     ) -> Result<StatusPage, Failure> {
         let now = self.context.clock.now();
         let (page, action) = {
@@ -31,7 +31,7 @@ impl ProjectFleet<'_> {
                 public_url: &self.public_url,
             };
             let mut page = draft.check(&known)?;
-            let former = match over {
+            let former = match replaces {
                 None => None,
                 Some((id, etag)) => {
                     let found = directory.status_pages().get(&id);
@@ -83,10 +83,10 @@ impl ProjectFleet<'_> {
         reference: &str,
         etag: Option<u64>,
     ) -> Result<(), Failure> {
-        let one = self.find_status_page(reference)?;
-        let page = &one.page;
+        let public = self.find_status_page(reference)?;
+        let page = &public.page;
         same_version(etag, page.version, Object::StatusPage, reference)?;
-        let posts = one.posts.iter();
+        let posts = public.posts.iter();
         let mut changes: Vec<Change> = posts
             .map(|post| Change::RemovePost(page.id, post.number))
             .collect();
@@ -99,7 +99,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Tells the readers of a page something. The oldest post goes where there are too many.
+    /// Publishes a post, and deletes the oldest posts beyond the limit.
     pub(crate) async fn post(
         &mut self,
         by: &Actor,
@@ -107,52 +107,51 @@ impl ProjectFleet<'_> {
         status: PostStatus,
         text: &str,
     ) -> Result<Post, Failure> {
-        let text = status_page::text(text).map_err(|wrong| {
+        let text = status_page::text(text).map_err(|message| {
             let mut problems = Problems::none();
-            problems.add("text", wrong, "enter a message of at most 4,000 characters");
+            problems.add("text", message, "enter a message of at most 4,000 characters");
             problems
         })?;
-        let mut one = PublicPage::clone(&*self.find_status_page(reference)?);
-        one.page.posted += 1;
+        let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        public.page.posted += 1;
         let post = Post {
-            number: one.page.posted,
+            number: public.page.posted,
             at: self.context.clock.now(),
             status,
             text,
         };
-        one.posts.push(post.clone());
-        let id = one.page.id;
-        let old = one.posts.len().saturating_sub(POSTS_MAX);
-        let old = one.posts.drain(..old);
+        public.posts.push(post.clone());
+        let id = public.page.id;
+        let old = public.posts.len().saturating_sub(POSTS_MAX);
+        let old = public.posts.drain(..old);
         let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old.number)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));
-        changes.push(Change::PutStatusPage(Box::new(one.page.clone())));
-        changes.push(self.noted(by, "status_page.post", &one.page));
+        changes.push(Change::PutStatusPage(Box::new(public.page.clone())));
+        changes.push(self.noted(by, "status_page.post", &public.page));
         self.commit(changes).await?;
-        self.directory.write().put_public_page(one);
+        self.directory.write().put_public_page(public);
         self.changed();
         Ok(post)
     }
 
-    /// Takes back a post.
     pub(crate) async fn remove_post(
         &mut self,
         by: &Actor,
         reference: &str,
         number: u64,
     ) -> Result<(), Failure> {
-        let mut one = PublicPage::clone(&*self.find_status_page(reference)?);
-        let before = one.posts.len();
-        one.posts.retain(|post| post.number != number);
-        if one.posts.len() == before {
+        let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        let before = public.posts.len();
+        public.posts.retain(|post| post.number != number);
+        if public.posts.len() == before {
             return Err(not_found(Object::Post, &number.to_string()).into());
         }
         let changes = vec![
-            Change::RemovePost(one.page.id, number),
-            self.noted(by, "status_page.remove_post", &one.page),
+            Change::RemovePost(public.page.id, number),
+            self.noted(by, "status_page.remove_post", &public.page),
         ];
         self.commit(changes).await?;
-        self.directory.write().put_public_page(one);
+        self.directory.write().put_public_page(public);
         self.changed();
         Ok(())
     }

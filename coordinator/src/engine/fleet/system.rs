@@ -1,5 +1,5 @@
-//! System incidents: opened and closed by their causes, told by routes that name `system`, else
-//! by every channel.
+//! Opens, updates and resolves system incidents, which are keyed by their cause. Notifications
+//! follow the routes that match `system`, or go to every channel if there are none.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ impl ProjectFleet<'_> {
                 .resolve_cause(ReasonCode::ChannelFailing, &name, now)
                 .await;
         };
-        // Whose failures nobody hears of until it works again.
+        // The monitors and heartbeats that are unrouted until the channel recovers.
         let configuration = self.directory.read().configuration();
         let silenced = configuration.silenced_without(channel).names;
         let cause = Cause {
@@ -105,9 +105,9 @@ impl ProjectFleet<'_> {
         counter
     }
 
-    /// Opens the incident of a cause that grows and shrinks, or has the open one say what is so now,
-    /// without a message. Who was told, and closed it by hand, is told again only of what joined
-    /// later.
+    /// Opens the incident for a cause whose affected set changes over time, or updates the open one
+    /// without a notification. After a manual resolution, a new incident opens only if `joined`,
+    /// the time of the latest addition, is later.
     pub(super) async fn keep_system(
         &mut self,
         cause: Cause,
@@ -120,12 +120,12 @@ impl ProjectFleet<'_> {
             let all = self.project.incidents.all();
             let closed = all.iter().filter(|i| was_closed_by_hand(i, cause.code));
             let last = closed.max_by_key(|i| i.resolved_at);
-            // Where it is not known when they joined, their names tell whether they were told.
+            // If that time is unknown, compare the names with those already reported.
             let unknown = joined == Some(Time::EPOCH);
-            let was_told = last.is_some_and(|last| {
+            let was_reported = last.is_some_and(|last| {
                 joined <= last.resolved_at && (!unknown || names_all(last, &cause))
             });
-            if !was_told {
+            if !was_reported {
                 return self.open_system(cause, now).await;
             }
             return Ok(());
@@ -178,20 +178,20 @@ impl ProjectFleet<'_> {
         &mut self,
         by: Actor,
         id: IncidentId,
-        what: ActionKind,
+        action: ActionKind,
     ) -> Result<Incident, Failure> {
         let now = self.context.clock.now();
         let project = self.project.id;
-        let is_it = |incidents: &&mut IncidentLog| {
+        let has_incident = |incidents: &&mut IncidentLog| {
             let open = incidents.open.as_ref();
             open.is_some_and(|open| open.id == id && open.project() == project)
         };
-        let incidents = self.system.values_mut().find(is_it);
+        let incidents = self.system.values_mut().find(has_incident);
         let open = incidents.as_ref().and_then(|one| one.open.as_ref());
-        if let Some(open) = open.filter(|open| what.is_redundant(open)) {
+        if let Some(open) = open.filter(|open| action.is_redundant(open)) {
             return Ok(open.clone());
         }
-        if let (ActionKind::Resolve { force: false }, Some(open)) = (&what, open) {
+        if let (ActionKind::Resolve { force: false }, Some(open)) = (&action, open) {
             return Err(CommandError::Refused {
                 message: format!("incident {id} is still ongoing: {}", open.reason),
                 hint: "acknowledge it (`incident ack`), or add --force".to_owned(),
@@ -199,8 +199,8 @@ impl ProjectFleet<'_> {
             .into());
         }
         let object = format!("incident {id}");
-        let first = vec![audit::entry(&by, what.as_str(), &object, "", "", now)];
-        let changed = incidents.and_then(|incidents| incidents.act(by.name, what, now));
+        let first = vec![audit::entry(&by, action.as_str(), &object, "", "", now)];
+        let changed = incidents.and_then(|incidents| incidents.act(by.name, action, now));
         let changed = changed.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
         self.system_changed((*changed).clone(), first, now).await?;
         if !changed.is_open() {
@@ -211,7 +211,7 @@ impl ProjectFleet<'_> {
         Ok(*changed)
     }
 
-    /// Decides on a step of a system incident.
+    /// Handles a due escalation step of a system incident.
     pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
         let now = self.context.clock.now();
         let mut all = self.system.values().filter_map(|log| log.open.as_ref());
@@ -235,7 +235,7 @@ impl ProjectFleet<'_> {
     }
 
     fn fire(&mut self, row: Row, open: Incident, now: Time, out: &mut PendingCommit) {
-        // Records the version of the routing, so that a concurrent change wakes a postponed row.
+        // Records the routing version, so that a concurrent change wakes a postponed outbox entry.
         out.routing(&self.context, self.project.id);
         if let Some(later) = self.postponed(&row, &open, now) {
             return out.row(later);
@@ -247,20 +247,20 @@ impl ProjectFleet<'_> {
         }
     }
 
-    /// Commits a system incident with the messages that its last transition makes.
+    /// Commits a system incident with the notifications for its last transition.
     pub(super) async fn system_changed(
         &mut self,
         mut incident: Incident,
         mut changes: Vec<Change>,
         now: Time,
     ) -> Result<(), Failure> {
-        let directory = self.system_routing(&incident);
-        let rows = plan(&mut incident, &[], &directory, now, &mut || {
+        let routing = self.system_routing(&incident);
+        let rows = plan(&mut incident, &[], &routing, now, &mut || {
             self.context.rows.next()
         });
         changes.push(Change::PutIncident(Box::new(incident.clone())));
         changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
-        let event = Body::of_transition(&incident, &directory.public_url);
+        let event = Body::of_transition(&incident, &routing.public_url);
         changes.extend(event.map(|body| events::change(incident.project(), body)));
         self.commit(changes).await?;
         tracing::warn!(

@@ -1,4 +1,4 @@
-//! Commands on tokens of agents, and on agents themselves.
+//! Commands that create and revoke agent tokens, and revoke agents.
 
 use std::time::Duration;
 
@@ -89,16 +89,16 @@ impl ProjectFleet<'_> {
         record.revoked_at = Some(now);
         let agents: Vec<AgentId> = {
             let directory = self.directory.read();
-            let with = directory.agents().values().filter(|a| a.record.token == id);
-            with.map(|a| a.record.id).collect()
+            let users = directory.agents().values().filter(|a| a.record.token == id);
+            users.map(|a| a.record.id).collect()
         };
         let object = format!("agent_token {id}");
-        let first = vec![
+        let changes = vec![
             Change::PutAgentToken(record.clone()),
             audit::entry(by, "agent_token.revoke", &object, &record.label, "", now),
         ];
         let region = record.region.clone();
-        self.let_go(&agents, &region, first, now).await?;
+        self.let_go(&agents, &region, changes, now).await?;
         self.directory.write().put_agent_token(record.clone());
         Ok(record)
     }
@@ -116,14 +116,15 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let object = format!("agent {}", record.id);
         let name = record.name.as_str();
-        let first = vec![audit::entry(by, "agent.revoke", &object, name, "", now)];
-        self.let_go(&[record.id], &record.region, first, now)
+        let changes = vec![audit::entry(by, "agent.revoke", &object, name, "", now)];
+        self.let_go(&[record.id], &record.region, changes, now)
             .await?;
         let after = self.directory.read().agents().get(&record.id).cloned();
         Ok(Box::new(after.unwrap_or(found)))
     }
 
-    /// Agents of a region go for good: committed behind what revokes them, then told to all.
+    /// Revokes agents of a region in one commit with `changes`, then closes their sessions and
+    /// publishes the reassignment.
     async fn let_go(
         &mut self,
         agents: &[AgentId],

@@ -1,5 +1,5 @@
-//! The `monitors_unjudged` system incident of each project, which is open while it lists a monitor.
-//! Further monitors are added without a notification.
+//! The `monitors_unjudged` system incident of each project, which is open while it lists a monitor
+//! that cannot be evaluated. Further monitors are added without a notification.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -101,8 +101,8 @@ impl ProjectFleet<'_> {
     }
 
     /// The state of some of the project's monitors. `None` while the engine is stopping.
-    pub(super) async fn views(&self, of: &[MonitorId]) -> Option<Views> {
-        views(&self.owners, &self.directory, Some(of)).await.ok()
+    pub(super) async fn views(&self, ids: &[MonitorId]) -> Option<Views> {
+        views(&self.owners, &self.directory, Some(ids)).await.ok()
     }
 }
 

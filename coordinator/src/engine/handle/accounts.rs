@@ -1,7 +1,7 @@
-//! What users do with their own accounts. These methods do not depend on the handle's project.
+//! Self-service account operations. These methods do not depend on the handle's project.
 //!
-//! Callers verify passwords and codes, and pass only hashes. Each command is one commit, and checks its
-//! preconditions again in the fleet owner.
+//! Callers verify passwords and codes, and pass only hashes. Each command is one commit, and checks
+//! its preconditions again in the fleet owner.
 
 use std::sync::Arc;
 
@@ -300,7 +300,7 @@ impl Handle {
         Ok(secret)
     }
 
-    /// Has the fleet owner run a command on the accounts. The outer error is the engine's.
+    /// Runs an account command on the fleet owner. The outer error is the engine's.
     pub(super) async fn update_accounts<T: Send + 'static>(
         &self,
         by: Option<Actor>,

@@ -1,4 +1,4 @@
-//! Regions, agents, and tokens of both kinds.
+//! Handle methods that manage regions, agents, agent tokens and API tokens.
 
 use std::time::Duration;
 
@@ -20,10 +20,10 @@ impl Handle {
             .await
     }
 
-    /// Names a new region.
+    /// Creates a region.
     ///
     /// # Errors
-    /// It is known already.
+    /// The region already exists.
     pub async fn create_region(
         &self,
         by: Actor,
@@ -49,7 +49,7 @@ impl Handle {
         .await
     }
 
-    /// Sets how people read a region's name; `None`: made from its id.
+    /// Sets a region's display name. `None` derives it from the ID.
     ///
     /// # Errors
     /// There is no such region.
@@ -78,16 +78,16 @@ impl Handle {
         .await
     }
 
-    /// Forgets a region that nothing uses.
+    /// Removes an unused region.
     ///
     /// # Errors
-    /// There is no such region, or something names it.
+    /// The region does not exist or is in use.
     pub async fn remove_region(&self, by: Actor, region: Region) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(async move { fleet.remove_region(&by, &region).await }))
             .await
     }
 
-    /// Revokes one agent: its session closes, its votes count no more, and it cannot come back.
+    /// Revokes an agent, which closes its session, discards its votes and prevents reconnection.
     ///
     /// # Errors
     /// There is no such agent.
@@ -101,7 +101,7 @@ impl Handle {
             .await
     }
 
-    /// Makes a token for agents of a region and returns it with what is kept of it.
+    /// Creates an agent token for a region, and returns its record and secret.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -138,7 +138,7 @@ impl Handle {
         .await
     }
 
-    /// Revokes a token of agents: their sessions close and their votes count no more.
+    /// Revokes an agent token, which closes its agents' sessions and discards their votes.
     ///
     /// # Errors
     /// There is no such token.
@@ -154,10 +154,10 @@ impl Handle {
         .await
     }
 
-    /// Makes a token of the API and returns it with what is kept of it.
+    /// Creates an API token, and returns its record and secret.
     ///
     /// # Errors
-    /// Its name is taken.
+    /// The label is taken.
     pub async fn create_api_token(
         &self,
         by: Actor,
@@ -167,10 +167,10 @@ impl Handle {
             .await
     }
 
-    /// Revokes a token of the API.
+    /// Revokes an API token.
     ///
     /// # Errors
-    /// There is no such token, or it is the last good one of role admin.
+    /// There is no such token, or it is the last valid admin token of `default`.
     pub async fn revoke_api_token(
         &self,
         by: Actor,

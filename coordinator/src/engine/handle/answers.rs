@@ -24,28 +24,27 @@ use crate::engine::owner::ShardMessage;
 use crate::engine::trust::TargetPolicy;
 use crate::tls::client_certificate;
 
-/// Checks that may be waited for at once; more are refused.
+/// Maximum number of pending on-demand checks.
 const WAITING_MAX: usize = 1000;
-/// How much longer than the check's own timeout an answer may take.
+/// How long to wait for a result beyond the check's timeout.
 const ANSWER_SLACK: Duration = Duration::from_secs(5);
 
-/// What is to be checked.
+/// The target of an on-demand check.
 #[derive(Clone, Debug)]
 pub enum CheckTarget {
     /// A monitor, by id or name, in its regions.
     Monitor(String),
-    /// Something that is not stored, in the regions that it names or in all.
+    /// An unsaved draft, in its listed regions or by default in all.
     Inline(Box<MonitorDraft>),
 }
 
-/// What one region saw.
+/// One region's result of an on-demand check.
 #[derive(Clone, Debug)]
 pub struct CheckRow {
-    /// The region.
     pub region: Region,
-    /// Who checked; `None` where no agent could be asked.
+    /// The agent that received the request, or `None` if none was available.
     pub agent: Option<(AgentId, Name)>,
-    /// What it saw, or why it saw nothing.
+    /// The result, or the reason that there is none.
     pub result: Result<CheckResult, Reason>,
 }
 
@@ -57,12 +56,12 @@ struct Waiting {
     saved: Option<(MonitorId, mpsc::Sender<ShardMessage>)>,
 }
 
-/// Who waits for which nonce.
+/// The pending on-demand checks, by nonce.
 #[derive(Clone, Default)]
 pub(crate) struct Answers(Arc<Mutex<HashMap<u64, Waiting>>>);
 
 impl Answers {
-    /// Hands an answer to whoever waits for it; late ones are dropped.
+    /// Delivers a result to the waiting caller. Late results are dropped.
     pub(crate) fn give(&self, nonce: u64, result: Result<CheckResult, Reason>) {
         let waiting = self.lock().remove(&nonce);
         if let Some(Waiting {
@@ -94,11 +93,11 @@ impl Answers {
 }
 
 impl Handle {
-    /// Runs a check now, in each region of the monitor (or in all, for something that is not
-    /// stored), and gives what each saw: a row a region, the channel closes after the last.
+    /// Runs an on-demand check in each of the target's regions. Returns the number of regions, and
+    /// a channel that yields one result per region and then closes.
     ///
     /// # Errors
-    /// There is no such monitor, or the draft breaks rules.
+    /// The monitor does not exist, the draft is invalid, or too many checks are pending.
     pub fn check(
         &self,
         target: CheckTarget,
@@ -121,7 +120,7 @@ impl Handle {
         let (rows, receiver) = mpsc::channel(spec.regions.len().max(1));
         let mut nonces = Vec::new();
         for region in &spec.regions {
-            let what = Arc::new(CheckSpec {
+            let check_spec = Arc::new(CheckSpec {
                 kind: spec.kind.clone(),
                 timeout: spec.timeout,
                 invert: spec.invert,
@@ -130,41 +129,41 @@ impl Handle {
                     .projects
                     .is_public_only(self.project.id, region),
             });
-            match self.ask(region, &what, saved, &rows) {
+            match self.ask(region, &check_spec, saved, &rows) {
                 Ok(nonce) => nonces.push(nonce),
-                Err(why) => {
+                Err(reason) => {
                     let row = CheckRow {
                         region: region.clone(),
                         agent: None,
-                        result: Err(why),
+                        result: Err(reason),
                     };
                     let _ = rows.try_send(row);
                 }
             }
         }
-        let answers = self.answers.clone();
-        let patience = spec.timeout + ANSWER_SLACK;
+        let pending = self.answers.clone();
+        let max_wait = spec.timeout + ANSWER_SLACK;
         let stop = self.tasks.stop_token();
         self.tasks
             .spawn("check answers", Policy::BestEffort, async move {
-                // A stop must not wait for answers that nobody will read.
-                let _ = stop.run_until_cancelled(tokio::time::sleep(patience)).await;
+                // Do not delay shutdown for results that will not be read.
+                let _ = stop.run_until_cancelled(tokio::time::sleep(max_wait)).await;
                 for nonce in nonces {
-                    let silent = Reason::new(
+                    let timed_out = Reason::new(
                         ReasonCode::AgentOverload,
                         "the agent did not respond in time",
                     );
-                    answers.give(nonce, Err(silent));
+                    pending.give(nonce, Err(timed_out));
                 }
                 Ok(())
             });
         Ok((spec.regions.len(), receiver))
     }
 
-    /// What a draft would be, by the regions and channels that exist.
+    /// Validates a draft against the existing regions and channels.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
+    /// All problems of the draft.
     pub fn check_draft(&self, draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
         self.check_replacement(draft, None)
     }
@@ -191,12 +190,12 @@ impl Handle {
     fn ask(
         &self,
         region: &Region,
-        what: &Arc<CheckSpec>,
+        check_spec: &Arc<CheckSpec>,
         saved: Option<MonitorId>,
         rows: &mpsc::Sender<CheckRow>,
     ) -> Result<u64, Reason> {
         let agent = self.directory.read().in_region(region, |directory| {
-            let agent = directory.capable_agent(region, |has| what.missing_capability(has))?;
+            let agent = directory.capable_agent(region, |has| check_spec.missing_capability(has))?;
             Ok::<_, Reason>((agent.record.id, agent.record.name.clone()))
         })?;
         let nonce = random::number();
@@ -207,16 +206,16 @@ impl Handle {
             saved: saved.map(|id| (id, self.owners[owner_of(id, self.owners.len())].clone())),
         };
         self.answers.lock().insert(nonce, waiting);
-        let asked = CheckNow {
+        let request = CheckNow {
             nonce,
             count: 1,
             spacing: Duration::ZERO,
             delay: Duration::ZERO,
             timeout: None,
-            what: Target::Inline(Some(Arc::clone(what))),
+            what: Target::Inline(Some(Arc::clone(check_spec))),
             answer: true,
         };
-        if self.context.dispatch.ask(agent.0, asked) {
+        if self.context.dispatch.ask(agent.0, request) {
             return Ok(nonce);
         }
         self.answers.lock().remove(&nonce);

@@ -1,4 +1,4 @@
-//! Channels and routes, and the configuration as a whole.
+//! Handle methods for channels, routes, silences and declarative configuration.
 
 use std::sync::Arc;
 
@@ -20,16 +20,16 @@ use crate::notify::Waiting;
 use crate::store::DeliveryRecord;
 
 impl Handle {
-    /// Channels and routes as messages are planned by now.
+    /// The current routing, from which notifications are planned.
     #[must_use]
     pub fn routing(&self) -> Arc<Routing> {
         self.project.routing()
     }
 
-    /// Saves a new channel; its kind was checked and sealed before.
+    /// Saves a new channel. `kind` must already be validated, with its secrets encrypted.
     ///
     /// # Errors
-    /// The name is taken, or the fallback does not exist or leads in a circle.
+    /// The name is taken, or the fallback does not exist or forms a cycle.
     pub async fn create_channel(
         &self,
         by: Actor,
@@ -44,10 +44,11 @@ impl Handle {
         .await
     }
 
-    /// Changes a channel, and enables it again. What is absent stays; an empty fallback is none.
+    /// Updates and re-enables a channel. `None` keeps a setting, and an empty fallback removes the
+    /// fallback.
     ///
     /// # Errors
-    /// There is no such channel, somebody was faster, or the fallback is none.
+    /// The channel does not exist, `etag` is stale, or the fallback is invalid.
     pub async fn update_channel(
         &self,
         by: Actor,
@@ -69,10 +70,10 @@ impl Handle {
         .await
     }
 
-    /// Removes a channel that no route, monitor or fallback names.
+    /// Removes a channel that no route, monitor or fallback refers to.
     ///
     /// # Errors
-    /// There is no such channel, or something names it.
+    /// The channel does not exist or is in use.
     pub async fn remove_channel(&self, by: Actor, reference: &str) -> Result<(), CommandError> {
         let reference = reference.to_owned();
         self.fleet(move |fleet| {
@@ -81,7 +82,7 @@ impl Handle {
         .await
     }
 
-    /// Puts a test message in a channel's outbox and returns its key.
+    /// Queues a test notification and returns its idempotency key.
     ///
     /// # Errors
     /// There is no such channel.
@@ -91,11 +92,11 @@ impl Handle {
             .await
     }
 
-    /// Puts a settled message into its channel's outbox again, under the same key; the number of
-    /// its new row.
+    /// Queues a finished delivery again with the same idempotency key, and returns the ID of the
+    /// new outbox entry.
     ///
     /// # Errors
-    /// There is no such channel, or what the message said is not kept.
+    /// There is no such channel, or the notification's content is not stored.
     pub async fn resend_delivery(
         &self,
         by: Actor,
@@ -109,27 +110,27 @@ impl Handle {
         .await
     }
 
-    /// What waits for a channel, the row that is due first in front.
+    /// A channel's pending outbox entries, ordered by due time.
     ///
     /// # Errors
-    /// The notifier does not answer.
+    /// The notifier does not respond.
     pub async fn waiting_for(&self, channel: ChannelId) -> Result<Vec<Waiting>, CommandError> {
         let waiting = self.context.notifier.waiting(channel).await;
         let busy = "the notifier is not responding".to_owned();
         waiting.ok_or(CommandError::Unavailable(busy))
     }
 
-    /// Saves a route: a new one, or over the one with this id.
+    /// Creates a route, or replaces the one whose ID and optional etag are in `replaces`.
     ///
     /// # Errors
-    /// It breaks rules, its name is taken, or somebody was faster.
+    /// The draft is invalid, its name is taken, or the etag is stale.
     pub async fn save_route(
         &self,
         by: Actor,
         draft: RouteDraft,
-        over: Option<(RouteId, Option<u64>)>,
+        replaces: Option<(RouteId, Option<u64>)>,
     ) -> Result<Route, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.save_route(&by, draft, over).await }))
+        self.fleet(move |fleet| Box::pin(async move { fleet.save_route(&by, draft, replaces).await }))
             .await
     }
 
@@ -144,7 +145,7 @@ impl Handle {
     }
 
     /// # Errors
-    /// It is wrong, or its name is taken.
+    /// The draft is invalid, or its name is taken.
     pub async fn create_silence(
         &self,
         by: Actor,
@@ -154,10 +155,10 @@ impl Handle {
             .await
     }
 
-    /// Ends a silence; one that has not begun leaves no record.
+    /// Ends a silence, or deletes it if it has not started.
     ///
     /// # Errors
-    /// There is none of this name or id that is not over.
+    /// No active or scheduled silence has this name or ID.
     pub async fn remove_silence(
         &self,
         by: Actor,
@@ -169,32 +170,32 @@ impl Handle {
         .await
     }
 
-    // ---- the configuration as a whole
+    // ---- declarative configuration
 
-    /// What exists of the configuration.
+    /// A snapshot of the project's configuration.
     #[must_use]
     pub fn configuration(&self) -> Configuration {
         self.directory.read().configuration()
     }
 
-    /// Plans how `on` becomes as `wanted`; `noted` are problems that were found before, and
-    /// `new_token` makes the token of a new heartbeat.
+    /// Plans the changes from `current` to `wanted`. `earlier` has the problems that the caller
+    /// already found, and `new_token` generates the ping tokens of new heartbeats.
     ///
     /// # Errors
-    /// Everything that is wrong, by `list[index].field`.
+    /// All problems, with paths such as `list[index].field`.
     pub fn plan(
         &self,
-        on: &Configuration,
+        current: &Configuration,
         wanted: &Wanted,
-        mut noted: Problems,
+        mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
-        self.note_foreign_regions(on, wanted, &mut noted);
+        self.note_foreign_regions(current, wanted, &mut earlier);
         let routing = self.routing();
         let local = self.context.probe_addresses.as_deref();
         let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
         let input = PlanInput {
-            on,
+            on: current,
             addresses,
             now: self.context.clock.now(),
             public_url: without_project(&routing.public_url, self.project.id),
@@ -202,7 +203,7 @@ impl Handle {
             project: &self.project.settings(),
             quota_problems: &|plan| self.quota_problems(plan),
         };
-        let plan = plan(&input, wanted, noted)?;
+        let plan = plan(&input, wanted, earlier)?;
         let mut taken = Problems::none();
         for save in &plan.status_pages {
             if let Err(error) = self.context.projects.check_unique(&save.now) {
@@ -213,12 +214,12 @@ impl Handle {
     }
 
     /// A shared region may be listed, but not changed. Other regions of other projects are rejected.
-    fn note_foreign_regions(&self, on: &Configuration, wanted: &Wanted, problems: &mut Problems) {
+    fn note_foreign_regions(&self, current: &Configuration, wanted: &Wanted, problems: &mut Problems) {
         for (index, one) in wanted.regions.iter().enumerate() {
             let Ok(region) = Region::parse(&one.name) else {
                 continue;
             };
-            if on.shared_regions.contains(&region) {
+            if current.shared_regions.contains(&region) {
                 let shown = self.directory.read().display_name(&region);
                 if !one.display_name.is_empty() && one.display_name != shown {
                     let message =
@@ -229,7 +230,7 @@ impl Handle {
                         "remove this key",
                     );
                 }
-            } else if let Err(error) = self.context.projects.check_region_id(on.project, &region) {
+            } else if let Err(error) = self.context.projects.check_region_id(current.project, &region) {
                 let field = format!("regions[{index}].name");
                 problems.add(field, error.to_string(), "choose another region ID");
             }
@@ -245,10 +246,10 @@ impl Handle {
             .await
     }
 
-    /// Carries out a plan, all of it or nothing.
+    /// Applies a plan atomically.
     ///
     /// # Errors
-    /// The configuration has changed since the plan was made.
+    /// The configuration has changed since the plan was computed.
     pub async fn apply(&self, by: Actor, plan: Plan) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(async move { fleet.apply_plan(&by, plan).await }))
             .await

@@ -1,4 +1,4 @@
-//! What the agents' door asks.
+//! Handle methods for agent sessions: connections, assignments, results and vote summaries.
 
 use std::collections::HashSet;
 
@@ -19,32 +19,31 @@ use crate::engine::fleet;
 use crate::engine::owner::ShardMessage;
 use crate::store::{RegionResult, StoreError};
 
-/// Live results on their way to the disk.
+/// Live results that were submitted to their owners and may not be stored yet.
 #[derive(Debug)]
 pub struct HandedOver {
     waiting: Vec<oneshot::Receiver<()>>,
 }
 
 impl HandedOver {
-    /// Returns when all of them are durable and decided.
+    /// Waits until all results are stored and evaluated.
     ///
     /// # Errors
-    /// The store fails or the engine is stopping: nothing may be acknowledged.
+    /// The store failed or the engine is stopping. The results must not be acknowledged.
     pub async fn durable(self) -> Result<(), CommandError> {
-        for answer in self.waiting {
-            answer.await.map_err(|_| CommandError::stopping())?;
+        for stored in self.waiting {
+            stored.await.map_err(|_| CommandError::stopping())?;
         }
         Ok(())
     }
 }
 
 impl Handle {
-    // ---- the agents' door
 
-    /// An agent's session begins: what it is to check, from now on kept current through `sender`.
+    /// Opens an agent's session and returns its assignment. Updates are sent through `sender`.
     ///
     /// # Errors
-    /// Its token was revoked meanwhile, or the engine is stopping.
+    /// The agent's token has since been revoked, or the engine is stopping.
     pub async fn connect(
         &self,
         arrival: Arrival,
@@ -54,18 +53,18 @@ impl Handle {
             .await
     }
 
-    /// A whole assignment once more, for an agent whose deltas did not fit.
+    /// The complete assignment, for an agent that could not apply a delta.
     ///
     /// # Errors
-    /// The agent is gone, or the engine is stopping.
+    /// The project was removed, or the engine is stopping.
     pub async fn snapshot(&self, agent: AgentId) -> Result<Snapshot, CommandError> {
         self.fleet(move |fleet| Box::pin(async move { Ok(fleet.snapshot(agent)) }))
             .await
     }
 
-    /// An agent's session is over.
+    /// Reports the end of an agent's session.
     pub async fn disconnect(&self, agent: AgentId, session: SessionId) {
-        // An error says that the engine stops: then all sessions are over.
+        // Sending fails only while the engine is stopping, which ends all sessions.
         let (command, _) = fleet::command(&self.project, move |fleet| {
             Box::pin(async move { fleet.disconnect(agent, session).await })
         });
@@ -104,11 +103,11 @@ impl Handle {
         }
     }
 
-    /// Live results, handed over in the order of the calls; the next may follow while these are
-    /// on their way to the disk.
+    /// Submits live results, which are processed in call order. The next call need not wait until
+    /// they are stored.
     ///
     /// # Errors
-    /// The engine is stopping: nothing may be acknowledged.
+    /// The engine is stopping. The results must not be acknowledged.
     pub async fn results(
         &self,
         region: &Region,
@@ -126,18 +125,18 @@ impl Handle {
         let mut waiting = Vec::with_capacity(owners);
         for (owner, results) in self.owners.iter().zip(groups) {
             if !results.is_empty() {
-                let (done, answer) = oneshot::channel();
+                let (done, stored) = oneshot::channel();
                 send(owner, ShardMessage::Results { results, done }).await?;
-                waiting.push(answer);
+                waiting.push(stored);
             }
         }
         Ok(HandedOver { waiting })
     }
 
-    /// Results of a Backfill: durable when this returns; they make no votes.
+    /// Durably stores backfilled results, which do not produce votes.
     ///
     /// # Errors
-    /// The store fails: nothing may be acknowledged.
+    /// The store failed. The results must not be acknowledged.
     pub async fn backfill(
         &self,
         region: &Region,
@@ -168,7 +167,7 @@ impl Handle {
         monitor.is_some_and(|monitor| monitor.spec.regions.contains(region))
     }
 
-    /// A vote summary, or a part of it.
+    /// Applies all or part of an agent's vote summary.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -190,7 +189,7 @@ impl Handle {
         Ok(())
     }
 
-    /// The answer to a check that somebody waits for.
+    /// Delivers the result of an on-demand check to the waiting caller.
     pub fn answer(&self, nonce: u64, result: Result<CheckResult, Reason>) {
         self.answers.give(nonce, result);
     }

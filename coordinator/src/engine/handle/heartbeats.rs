@@ -1,4 +1,4 @@
-//! Heartbeats and their pings.
+//! Handle methods that manage heartbeats and process their pings.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,13 +26,13 @@ use crate::store::{PingKeyRecord, StoreError};
 impl Handle {
     // ---- pings
 
-    /// Whether pings can come in; the servers say so.
+    /// Whether pings can be received, as reported by the servers.
     #[must_use]
     pub const fn intake(&self) -> &IntakeStatus {
         &self.heartbeats.intake
     }
 
-    /// What a token in a ping URL is for.
+    /// Resolves the token of a ping URL.
     #[must_use]
     pub fn find_ping(&self, token: &str) -> Option<PingTarget> {
         let digest = crate::token::digest(token);
@@ -57,17 +57,17 @@ impl Handle {
         Ok(holder)
     }
 
-    /// What a slug in a ping URL is for, to who comes with this key.
+    /// Resolves the key and slug of a ping URL.
     ///
     /// # Errors
-    /// It is not the project's key, or the slug does not lead to one heartbeat.
+    /// The key is unknown, or the slug does not match exactly one heartbeat.
     pub fn find_slug(&self, key: &str, slug: &str) -> Result<PingTarget, SlugRefusal> {
         let (project, digest) = self.secret_owner(key);
         project.directory.read().slug_target(&digest, slug)
     }
 
-    /// The head of a ping's request was just read: its time is now, and no deadline of the
-    /// heartbeat from now on fires before it is applied or dropped.
+    /// Timestamps a ping whose request headers were just read. Later deadlines of the heartbeat do
+    /// not fire until the ping is applied or dropped.
     #[must_use]
     pub fn begin_ping(&self, heartbeat: MonitorId) -> InFlightPing {
         self.heartbeats
@@ -75,12 +75,12 @@ impl Handle {
             .begin(heartbeat, &self.context.clock)
     }
 
-    /// Takes a ping; durable and applied when this returns.
+    /// Submits a ping, and waits until it is stored and applied.
     ///
     /// # Errors
-    /// Its heartbeat is gone, too many pings wait, or the engine stops.
+    /// The heartbeat was removed, too many pings are queued, or the engine is stopping.
     pub async fn ping(&self, ping: InFlightPing, request: PingRequest) -> Result<(), PingRefusal> {
-        let (done, answer) = oneshot::channel();
+        let (done, response) = oneshot::channel();
         let message = Box::new(PingMessage {
             ping,
             request,
@@ -91,16 +91,16 @@ impl Handle {
             .mailbox
             .try_send(HeartbeatMessage::Ping(message));
         match sent {
-            Ok(()) => answer.await.unwrap_or(Err(PingRefusal::Stopping)),
+            Ok(()) => response.await.unwrap_or(Err(PingRefusal::Stopping)),
             Err(TrySendError::Full(_)) => Err(PingRefusal::Overloaded),
             Err(TrySendError::Closed(_)) => Err(PingRefusal::Stopping),
         }
     }
 
-    /// The last pings of a heartbeat, newest first.
+    /// The latest pings of a heartbeat, newest first.
     ///
     /// # Errors
-    /// The history fails.
+    /// The history store failed.
     pub async fn pings(
         &self,
         heartbeat: MonitorId,
@@ -113,11 +113,10 @@ impl Handle {
         pings.map_err(unavailable)
     }
 
-    /// What is kept of the body of a heartbeat's ping with this number among its own; `None` where
-    /// nothing is.
+    /// The stored body, if any, of the ping with this per-heartbeat number.
     ///
     /// # Errors
-    /// The history fails.
+    /// The history store failed.
     pub async fn ping_body(
         &self,
         heartbeat: MonitorId,
@@ -133,10 +132,10 @@ impl Handle {
 
     // ---- heartbeats
 
-    /// Saves a new heartbeat, known by `token`.
+    /// Saves a new heartbeat with this ping token.
     ///
     /// # Errors
-    /// The draft breaks rules, or its name is taken by a monitor or another heartbeat.
+    /// The draft is invalid, or its name is taken by a monitor or another heartbeat.
     pub async fn create_heartbeat(
         &self,
         by: Actor,
@@ -160,11 +159,10 @@ impl Handle {
         .await
     }
 
-    /// Changes a heartbeat to what `edit` makes of it. With an `etag` only if nobody saved it
-    /// meanwhile.
+    /// Replaces a heartbeat's settings with the draft that `edit` returns.
     ///
     /// # Errors
-    /// There is no such heartbeat, the result breaks rules, or somebody was faster.
+    /// The heartbeat does not exist, the draft is invalid, or `etag` is set and stale.
     pub async fn update_heartbeat(
         &self,
         by: Actor,
@@ -198,7 +196,7 @@ impl Handle {
         .await
     }
 
-    /// Suspends the alarms of a heartbeat or resumes them; doing it twice is harmless.
+    /// Pauses or resumes a heartbeat's alerts. Idempotent.
     ///
     /// # Errors
     /// There is no such heartbeat.
@@ -215,10 +213,10 @@ impl Handle {
         .await
     }
 
-    /// Removes a heartbeat and its pings; what is open closes.
+    /// Removes a heartbeat and its pings, and resolves its open incident.
     ///
     /// # Errors
-    /// There is no such heartbeat, or somebody changed it meanwhile.
+    /// The heartbeat does not exist, or `etag` is set and stale.
     pub async fn remove_heartbeat(
         &self,
         by: Actor,
@@ -232,11 +230,11 @@ impl Handle {
         .await
     }
 
-    /// Gives a heartbeat another token; the former one counts for `overlap` yet, by default a day.
+    /// Replaces a heartbeat's ping token. The old one stays valid for `overlap`, by default a day.
     ///
     /// # Errors
-    /// There is no such heartbeat, the overlap is too long, or the token before the present one
-    /// still counts and the overlap is not 0.
+    /// The heartbeat does not exist, the overlap is too long, or it is nonzero while the previous
+    /// rotation's overlap has not ended.
     pub async fn rotate_ping_token(
         &self,
         by: Actor,
@@ -251,7 +249,7 @@ impl Handle {
         .await
     }
 
-    /// Gives the project another key in ping URLs by slug, or its first.
+    /// Creates or replaces the project's key for slug ping URLs.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -260,8 +258,7 @@ impl Handle {
             .await
     }
 
-    /// Gives the project its first key in ping URLs by slug; answers the one that it has then,
-    /// which is another where it had one.
+    /// Sets the ping key unless the project has one, and returns the stored key.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -274,22 +271,22 @@ impl Handle {
             .await
     }
 
-    /// The project's key in ping URLs by slug.
+    /// The project's key for slug ping URLs.
     #[must_use]
     pub fn ping_key(&self) -> Option<PingKeyRecord> {
         self.directory.read().ping_key().cloned()
     }
 
-    /// A heartbeat by id or name.
+    /// A heartbeat by ID or name.
     ///
     /// # Errors
-    /// There is none.
+    /// The heartbeat does not exist.
     pub fn heartbeat(&self, reference: &str) -> Result<Arc<Heartbeat>, CommandError> {
         let found = self.directory.read().heartbeat(reference).cloned();
         found.ok_or_else(|| not_found(Object::Heartbeat, reference))
     }
 
-    /// How some heartbeats stand, or all.
+    /// The current state of these heartbeats, or of all if `None`.
     ///
     /// # Errors
     /// The engine is stopping.
@@ -304,25 +301,26 @@ impl Handle {
             ids.retain(|id| directory.heartbeat_by_id(*id).is_some());
             Some(ids)
         };
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let message = HeartbeatMessage::Views { of, reply };
         send(&self.heartbeats.mailbox, message).await?;
-        let views = answer.await.map_err(|_| CommandError::stopping())?;
+        let views = response.await.map_err(|_| CommandError::stopping())?;
         Ok(views.into_iter().collect())
     }
 
-    /// Stores all heartbeats as they stand, for a backup; returns up to when pings are in that.
+    /// Stores the state of all heartbeats for a backup. Returns the time up to which it includes
+    /// pings.
     ///
     /// # Errors
     /// The engine is stopping.
     pub async fn checkpoint_heartbeats(&self) -> Result<Time, CommandError> {
-        let (done, answer) = oneshot::channel();
+        let (done, response) = oneshot::channel();
         let message = HeartbeatMessage::Checkpoint { done };
         send(&self.heartbeats.mailbox, message).await?;
-        answer.await.map_err(|_| CommandError::stopping())
+        response.await.map_err(|_| CommandError::stopping())
     }
 
-    /// How each heartbeat stands: what lists sort and count by.
+    /// The cached status of each heartbeat, for sorting and counting in lists.
     #[must_use]
     pub fn heartbeat_statuses(&self) -> &HeartbeatStatuses {
         &self.project.heartbeat_statuses

@@ -1,4 +1,4 @@
-//! What admins do with the members of the handle's project, and operators with accounts.
+//! Handle methods with which admins manage a project's members, and operators manage accounts.
 
 use std::sync::Arc;
 

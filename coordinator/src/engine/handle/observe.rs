@@ -1,4 +1,4 @@
-//! What the engine shows of itself, and how it lets agents go.
+//! Handle methods for event streams, metrics, liveness checks and draining agent sessions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,7 +71,7 @@ impl Handle {
         Watcher::from(&context.events, &context.stores, self.project.id, cursor).await
     }
 
-    /// The present life of the stores.
+    /// The current store epoch.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
         self.context.epoch
@@ -139,13 +139,13 @@ impl Handle {
         }
     }
 
-    /// Whether everything that decides still answers: asked of each owner, after what waits there.
+    /// Liveness check: whether every owner task responds, after processing its queued messages.
     pub async fn answers(&self) -> bool {
         for owner in self.owners.iter() {
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             let of = Some(Vec::new());
-            let asked = owner.send(ShardMessage::Views { of, reply }).await;
-            if asked.is_err() || answer.await.is_err() {
+            let sent = owner.send(ShardMessage::Views { of, reply }).await;
+            if sent.is_err() || response.await.is_err() {
                 return false;
             }
         }
@@ -155,7 +155,7 @@ impl Handle {
         self.fleet(|_| Box::pin(async { Ok(()) })).await.is_ok()
     }
 
-    /// Whether an outage would be told now: all that decides answers, a commit is synced, the notifier answers.
+    /// Whether alerting works: all owners respond, a commit syncs, and the notifier responds.
     pub(crate) async fn can_alert(&self) -> bool {
         let no_channel = ChannelId::from_bytes([0; 16]);
         self.answers().await
@@ -164,7 +164,7 @@ impl Handle {
             && self.context.notifier.waiting(no_channel).await.is_some()
     }
 
-    /// Closes every agent's session: the coordinator stops.
+    /// Closes all agent sessions for shutdown.
     pub fn close_sessions(&self) {
         self.context.dispatch.close_all(Leave::Drain);
     }

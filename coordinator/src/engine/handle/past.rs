@@ -16,7 +16,7 @@ const BATCH_MIN: usize = 16;
 const BATCH_MAX: usize = 1000;
 const ALL_TIME: (Time, Time) = (Time::EPOCH, Time::FAR_FUTURE);
 
-/// Where an incident stands in the list of all, the newest first.
+/// A pagination cursor in the incident list, which is sorted newest first.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct IncidentPlace {
     decided: Time,
@@ -24,7 +24,6 @@ pub struct IncidentPlace {
 }
 
 impl IncidentPlace {
-    /// The place of an incident.
     #[must_use]
     pub fn of(incident: &Incident) -> Self {
         Self {
@@ -33,7 +32,7 @@ impl IncidentPlace {
         }
     }
 
-    /// Reads what [`Self::write`] wrote.
+    /// Parses a page token created by [`Self::write`].
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (decided, id) = text.strip_prefix("i:")?.split_once(':')?;
@@ -44,7 +43,7 @@ impl IncidentPlace {
         })
     }
 
-    /// As a page token.
+    /// Encodes the cursor as a page token.
     #[must_use]
     pub fn write(self) -> String {
         format!("i:{}:{}", self.decided.as_millis(), self.id)
@@ -52,10 +51,10 @@ impl IncidentPlace {
 }
 
 impl Handle {
-    /// An incident by id, however old.
+    /// Finds an incident by ID, including archived ones.
     ///
     /// # Errors
-    /// There is none, or the history fails.
+    /// The incident does not exist, or the history store failed.
     pub async fn incident_ever(&self, id: IncidentId) -> Result<Arc<Incident>, CommandError> {
         if let Ok(found) = self.incident(id) {
             return Ok(found);
@@ -68,16 +67,16 @@ impl Handle {
         Ok(Arc::new(found))
     }
 
-    /// The ids of incidents that begin so: of those in the state, or where there is none, of those
-    /// in the history. More than one tells that more of the id is needed.
+    /// The incident IDs with this prefix. The history is searched only if the state has no match.
+    /// Several results mean that the prefix is ambiguous.
     ///
     /// # Errors
-    /// The history fails.
-    pub async fn incidents_beginning(&self, begin: &str) -> Result<Vec<IncidentId>, CommandError> {
-        let begins = |one: &Incident| one.id.to_string().starts_with(begin);
-        let present = self.incidents(false);
-        let present = present.iter().filter(|one| begins(one)).map(|one| one.id);
-        let mut found: Vec<IncidentId> = present.collect();
+    /// The history store failed.
+    pub async fn incidents_beginning(&self, prefix: &str) -> Result<Vec<IncidentId>, CommandError> {
+        let begins = |one: &Incident| one.id.to_string().starts_with(prefix);
+        let recent = self.incidents(false);
+        let recent = recent.iter().filter(|one| begins(one)).map(|one| one.id);
+        let mut found: Vec<IncidentId> = recent.collect();
         if found.is_empty() {
             let older = self.find_older(None, ALL_TIME, begins, 2).await?;
             found.extend(older.iter().map(|one| one.id));
@@ -120,10 +119,10 @@ impl Handle {
         Ok(found)
     }
 
-    /// The newest incidents behind a place, of one monitor or of all.
+    /// The next page of incidents after `place`, optionally for one monitor.
     ///
     /// # Errors
-    /// The history fails.
+    /// The history store failed.
     pub async fn incidents_behind(
         &self,
         monitor: Option<MonitorId>,

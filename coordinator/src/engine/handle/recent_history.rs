@@ -31,9 +31,9 @@ impl Handle {
     /// The history of each of these monitors.
     pub(crate) async fn recent_history(
         &self,
-        of: &[MonitorId],
+        ids: &[MonitorId],
     ) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError> {
-        let histories = histories(&self.owners, of).await?;
+        let histories = histories(&self.owners, ids).await?;
         let now = self.context.clock.now();
         let segments = |(id, mut history): (MonitorId, RecentHistory)| {
             // Also excludes the monitors of other projects.

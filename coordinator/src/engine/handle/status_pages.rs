@@ -1,4 +1,4 @@
-//! Status pages.
+//! Handle methods that manage status pages and read the data that they show.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::engine::directory::PublicPage;
 impl Handle {
     /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
     #[must_use]
-    pub fn standing(&self, of: &[MonitorId]) -> Vec<Option<Standing>> {
-        self.project.standing(of, self.context.clock.now())
+    pub fn standing(&self, ids: &[MonitorId]) -> Vec<Option<Standing>> {
+        self.project.standing(ids, self.context.clock.now())
     }
 
     /// A counter that is incremented whenever a maintenance window of the project changes.
@@ -40,44 +40,44 @@ impl Handle {
         self.project.completed_windows(page, now - period, now)
     }
 
-    /// How monitors and heartbeats fared on each of the last so many days by UTC, in their order; `None`
-    /// of one that is gone.
+    /// The uptime on each of the last `days` UTC days, in the order of `ids`. `None` for a removed
+    /// monitor or heartbeat.
     #[must_use]
-    pub fn daily(&self, of: &[MonitorId], days: u32) -> Vec<Option<Daily>> {
+    pub fn daily(&self, ids: &[MonitorId], days: u32) -> Vec<Option<Daily>> {
         let created: Vec<Option<Time>> = {
             let directory = self.directory.read();
-            of.iter().map(|id| directory.watched_since(*id)).collect()
+            ids.iter().map(|id| directory.watched_since(*id)).collect()
         };
-        let judged: Vec<_> = of.iter().map(|id| self.judged(*id)).collect();
+        let judged: Vec<_> = ids.iter().map(|id| self.judged(*id)).collect();
         // An outage is numbered and measured from its start, which can precede the first day.
         self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
-            let all = of.iter().zip(created).zip(judged);
+            let all = ids.iter().zip(created).zip(judged);
             all.map(|((id, created), judged)| Some(log.daily(*id, created?, judged, days)))
                 .collect()
         })
     }
 
-    /// A status page by id or name.
+    /// A status page by ID or slug.
     ///
     /// # Errors
-    /// There is none.
+    /// The page does not exist.
     pub fn status_page(&self, reference: &str) -> Result<Arc<PublicPage>, CommandError> {
         let found = self.directory.read().status_page(reference).cloned();
         found.ok_or_else(|| not_found(Object::StatusPage, reference))
     }
 
-    /// Saves a status page: a new one, or over the one with this id.
+    /// Creates a status page, or replaces the one whose ID and optional etag are in `replaces`.
     ///
     /// # Errors
-    /// It breaks rules, its name or host is taken, or somebody was faster.
+    /// The draft is invalid, its slug or custom domain is taken, or the etag is stale.
     pub async fn save_status_page(
         &self,
         by: Actor,
         draft: StatusPageDraft,
-        over: Option<(StatusPageId, Option<u64>)>,
+        replaces: Option<(StatusPageId, Option<u64>)>,
     ) -> Result<StatusPage, CommandError> {
         self.fleet(move |fleet| {
-            Box::pin(async move { fleet.save_status_page(&by, draft, over).await })
+            Box::pin(async move { fleet.save_status_page(&by, draft, replaces).await })
         })
         .await
     }
@@ -85,7 +85,7 @@ impl Handle {
     /// Removes a status page with its posts.
     ///
     /// # Errors
-    /// There is no such page, or somebody changed it meanwhile.
+    /// The page does not exist, or `etag` is set and stale.
     pub async fn remove_status_page(
         &self,
         by: Actor,
@@ -99,10 +99,10 @@ impl Handle {
         .await
     }
 
-    /// Tells the readers of a status page something.
+    /// Publishes a post on a status page.
     ///
     /// # Errors
-    /// There is no such page, or the text cannot be shown.
+    /// The page does not exist, or the text is invalid.
     pub async fn post(
         &self,
         by: Actor,
@@ -117,7 +117,7 @@ impl Handle {
         .await
     }
 
-    /// Takes back a post.
+    /// Deletes a post.
     ///
     /// # Errors
     /// There is no such page or post.

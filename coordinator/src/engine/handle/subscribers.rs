@@ -1,4 +1,4 @@
-//! Status page subscribers.
+//! Handle methods that add, confirm and remove status page subscribers.
 
 use vigilmon_common::account::Email;
 use vigilmon_common::id::StatusPageId;

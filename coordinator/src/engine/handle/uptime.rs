@@ -1,4 +1,4 @@
-//! How much of the time monitors and heartbeats were up.
+//! Handle methods that compute the uptime of monitors and heartbeats.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,17 +14,14 @@ use crate::engine::command::CommandError;
 use crate::engine::older_marks::OlderMarks;
 use crate::engine::uptime::{close_unjudged, of_heartbeat, of_monitor};
 
-/// The uptime of each span of [`LATELY`].
+/// Recent uptime, with one value for each period of [`LATELY`].
 pub type UptimeLately = [Uptime; LATELY.len()];
 
-/// A monitor or a heartbeat, as reports name it.
+/// A monitor or heartbeat in an uptime report.
 #[derive(Clone, Debug)]
 pub struct Watched {
-    /// Its id.
     pub id: MonitorId,
-    /// Its name.
     pub name: Name,
-    /// When it was first saved.
     pub created_at: Time,
 }
 
@@ -35,7 +32,7 @@ impl Handle {
         stored.map_err(|error| CommandError::Unavailable(error.to_string()))
     }
 
-    /// The monitor or heartbeat of this id or name.
+    /// Finds a monitor or heartbeat by ID or name.
     #[must_use]
     pub fn watched(&self, reference: &str) -> Option<Watched> {
         let directory = self.directory.read();
@@ -64,25 +61,25 @@ impl Handle {
         monitors.chain(heartbeats).map(Watched::of).collect()
     }
 
-    /// The uptime of some monitors and heartbeats of late. It is read from memory, so that a list
-    /// may show it in each row.
+    /// The recent uptime of these monitors and heartbeats. It is computed from memory, which is
+    /// fast enough for every row of a list.
     #[must_use]
-    pub fn uptime_lately(&self, of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately> {
+    pub fn uptime_lately(&self, targets: &[MonitorId]) -> HashMap<MonitorId, UptimeLately> {
         let created: Vec<(MonitorId, Time)> = {
             let directory = self.directory.read();
             let created = |id: &MonitorId| Some((*id, directory.watched_since(*id)?));
-            of.iter().filter_map(created).collect()
+            targets.iter().filter_map(created).collect()
         };
         let now = self.context.clock.now();
         let spans = LATELY.map(|(_, back)| Span {
             from: now - back,
             to: now,
         });
-        let judged: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
         self.read_uptime(now - IN_MEMORY, now, |log| {
-            let figures = created.into_iter().zip(judged);
+            let figures = created.into_iter().zip(evaluable);
             figures
-                .map(|((id, created), judged)| (id, log.of(id, created, judged, spans)))
+                .map(|((id, created), evaluable)| (id, log.of(id, created, evaluable, spans)))
                 .collect()
         })
     }
@@ -90,45 +87,45 @@ impl Handle {
     /// The uptime of monitors, given with their creation times, in the last `period` of at most
     /// [`IN_MEMORY`]. It is fast enough to sort all monitors by.
     #[must_use]
-    pub fn recent_uptime(&self, of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime> {
+    pub fn recent_uptime(&self, targets: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime> {
         let now = self.context.clock.now();
         let span = Span {
             from: now - period,
             to: now,
         };
-        let judged: Vec<Judged> = of.iter().map(|(id, _)| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = targets.iter().map(|(id, _)| self.judged(*id)).collect();
         self.read_uptime(span.from, now, |log| {
-            let uptime = |(&(id, created), judged): (&(MonitorId, Time), Judged)| {
-                let [uptime] = log.of(id, created, judged, [span]);
+            let uptime = |(&(id, created), evaluable): (&(MonitorId, Time), Judged)| {
+                let [uptime] = log.of(id, created, evaluable, [span]);
                 uptime
             };
-            of.iter().zip(judged).map(uptime).collect()
+            targets.iter().zip(evaluable).map(uptime).collect()
         })
     }
 
-    /// The uptime of monitors and heartbeats in a span, in their order. Beyond what is in memory it is
-    /// read from the history, once for all of them.
+    /// The uptime of monitors and heartbeats in a span, in input order. Data older than the
+    /// in-memory log is fetched from the history in one read.
     ///
     /// # Errors
-    /// The history fails.
-    pub async fn uptime(&self, of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError> {
-        self.uptime_page(of, span, false).await
+    /// The history store failed.
+    pub async fn uptime(&self, targets: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError> {
+        self.uptime_page(targets, span, false).await
     }
 
     /// Like [`Self::uptime`]. A page that continues a report reuses what the previous page has read.
     pub(crate) async fn uptime_page(
         &self,
-        of: &[Watched],
+        targets: &[Watched],
         span: Span,
         is_continued: bool,
     ) -> Result<Vec<Uptime>, CommandError> {
         let now = self.context.clock.now();
-        let ids: Vec<MonitorId> = of.iter().map(|one| one.id).collect();
+        let ids: Vec<MonitorId> = targets.iter().map(|one| one.id).collect();
         let mut older = Vec::new();
         if span.from < now - IN_MEMORY {
             older = self.older_marks(span.from, is_continued).await?.of(&ids);
         }
-        let judged: Vec<Judged> = ids.iter().map(|id| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = ids.iter().map(|id| self.judged(*id)).collect();
         Ok(self
             .project
             .with_maintenance(span.from, now, |maintenance| {
@@ -139,11 +136,11 @@ impl Handle {
                     .unwrap_or(&log)
                     .at(now)
                     .excluding(maintenance);
-                let uptime = |(one, judged): (&Watched, Judged)| {
-                    let [uptime] = log.of(one.id, one.created_at, judged, [span]);
+                let uptime = |(one, evaluable): (&Watched, Judged)| {
+                    let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
                     uptime
                 };
-                of.iter().zip(judged).map(uptime).collect()
+                targets.iter().zip(evaluable).map(uptime).collect()
             }))
     }
 

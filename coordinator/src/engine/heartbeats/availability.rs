@@ -1,5 +1,6 @@
-//! Own downtime: it is found by looking at the clocks, and told to all heartbeats before any
-//! deadline fires. Marks of when pings could last come in are stored, so that a start finds it too.
+//! Detects coordinator downtime from the clocks, and applies it to all heartbeats before any
+//! deadline fires. The last time at which pings could be received is stored as a liveness mark, so
+//! that downtime is also detected across restarts.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,13 +14,12 @@ use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::Change;
 
-/// Pings that are read at once when they are applied again.
+/// The number of pings per read during replay.
 const REPLAY_STEP: usize = 4096;
 
 impl Owner {
-    /// Makes good what happened up to the start: pings above the checkpoint are applied again, then
-    /// each heartbeat is as it was saved, and the downtime since the last mark is told. Deadlines
-    /// fire only later.
+    /// Recovers at startup, before any deadline fires: replays the pings after the checkpoint,
+    /// reapplies pauses, and applies the downtime since the last liveness mark.
     pub(crate) async fn begin(&mut self, pinged: u64, alive: Option<Time>) -> anyhow::Result<()> {
         self.seq = self.context.stores.history.last_ping().max(pinged);
         let mut last_open = alive;
@@ -31,8 +31,8 @@ impl Owner {
             let Some(last) = pings.last() else { break };
             after = last.seq;
             count += pings.len();
-            // Pings could come in when one did. One far above the mark proves nothing: the clock was
-            // set back since, or marks were not stored although pings were.
+            // A ping proves that the coordinator was available, unless it is far later than the
+            // mark. Then the clock was set back, or pings were stored while marks were not.
             let times = pings.iter().map(|ping| ping.at);
             let proven = times.filter(|at| alive.is_none_or(|alive| *at <= alive + GAP_MAX));
             last_open = last_open.max(proven.max());
@@ -49,13 +49,13 @@ impl Owner {
         let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
         ids.sort_unstable();
         for id in ids {
-            let Some(kept) = self.kept.get(&id) else {
+            let Some(entry) = self.kept.get(&id) else {
                 continue;
             };
-            self.bodies.load(id, kept.state.bodies());
-            if kept.state.heartbeat().paused {
-                // A crash may have come between the pause and what follows from it.
-                let heartbeat = kept.state.heartbeat().clone();
+            self.bodies.load(id, entry.state.bodies());
+            if entry.state.heartbeat().paused {
+                // A crash may have occurred between the pause and its effects.
+                let heartbeat = entry.state.heartbeat().clone();
                 let _ = self.decide(id, Input::Saved(&heartbeat), now, &mut out);
             }
         }
@@ -66,40 +66,40 @@ impl Owner {
         self.commit(&mut out).await?;
         self.hand_over(out);
         if self.kept.is_empty() {
-            // Nothing wakes the owner then.
+            // Without heartbeats, no timer wakes the owner.
             self.tell();
         }
         Ok(())
     }
 
-    /// Bodies that went for want of room after their heartbeats were last committed are still noted
-    /// there. They are older than any that is left.
+    /// Drops references to bodies that were evicted after their heartbeat's last commit. These are
+    /// older than all remaining bodies.
     async fn forget_gone_bodies(&mut self) -> anyhow::Result<()> {
         while let Some((id, seq)) = self.bodies.oldest() {
             if self.context.stores.history.ping_body(seq).await?.is_some() {
                 break;
             }
             self.bodies.forget(seq);
-            if let Some(kept) = self.kept.get_mut(&id) {
-                kept.state.body_dropped(seq);
+            if let Some(entry) = self.kept.get_mut(&id) {
+                entry.state.body_dropped(seq);
             }
         }
         Ok(())
     }
 
-    /// Looks at the clocks; what is gathered is committed before heartbeats are told what was
-    /// found.
+    /// Checks for downtime and backward clock steps. If it finds any, it commits `out` and then
+    /// applies them to all heartbeats.
     pub(super) async fn look(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
         if self.kept.is_empty() {
             return Ok(());
         }
-        let mut untold = VecDeque::from_iter(self.find_gap());
-        if untold.is_empty() {
+        let mut gaps = VecDeque::from_iter(self.find_gap());
+        if gaps.is_empty() {
             return Ok(());
         }
         self.commit(out).await?;
         self.hand_over(std::mem::take(out));
-        while let Some(gap) = untold.pop_front() {
+        while let Some(gap) = gaps.pop_front() {
             match gap {
                 Gap::Downtime(downtime) => {
                     let (from, to) = (downtime.from.to_rfc3339(), downtime.to.to_rfc3339());
@@ -109,16 +109,16 @@ impl Owner {
                         "coordinator downtime: pings could not be received"
                     );
                     let input = || Input::Downtime(downtime);
-                    self.put_to_all(&input, &mut untold).await?;
+                    self.put_to_all(&input, &mut gaps).await?;
                 }
                 Gap::SetBack(by) => {
                     let elapsed_ms = by.as_millis();
                     tracing::warn!(elapsed_ms, "system clock moved backward");
-                    self.put_to_all(&|| Input::SetBack(by), &mut untold).await?;
+                    self.put_to_all(&|| Input::SetBack(by), &mut gaps).await?;
                 }
             }
         }
-        // Only now: a start after a crash before this tells everybody again.
+        // Advance the mark last, so that the gap is applied again after an earlier crash.
         out.changes.push(self.mark());
         Ok(())
     }
@@ -129,12 +129,12 @@ impl Owner {
         self.availability.look(intake, now, monotonic)
     }
 
-    /// Puts the same to every heartbeat, committed in slices. What is found meanwhile is to be told
-    /// next. Telling many takes long, but is no downtime itself: each slice has a look of its own.
+    /// Applies an input to every heartbeat, committing in slices. The clocks are checked after each
+    /// slice, so that this slow work does not count as downtime. New gaps are added to `gaps`.
     async fn put_to_all(
         &mut self,
         input: &(dyn Fn() -> Input<'static> + Sync),
-        untold: &mut VecDeque<Gap>,
+        gaps: &mut VecDeque<Gap>,
     ) -> anyhow::Result<()> {
         let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
         ids.sort_unstable();
@@ -146,18 +146,18 @@ impl Owner {
             }
             self.commit(&mut out).await?;
             self.hand_over(out);
-            untold.extend(self.find_gap());
+            gaps.extend(self.find_gap());
         }
         Ok(())
     }
 
-    /// What the next start is to know: when pings could last come in.
+    /// The change that stores the last time at which pings could be received.
     pub(super) fn mark(&mut self) -> Change {
         self.marked_at = self.availability.last_open();
         Change::SetAlive(self.marked_at)
     }
 
-    /// The same, if what is stored is older by `age`.
+    /// Like `mark`, but only if the stored mark lags by at least `age`.
     pub(super) fn mark_older_than(&mut self, age: Duration) -> Option<Change> {
         let is_due = self.availability.last_open().since(self.marked_at) >= age;
         (is_due && !self.kept.is_empty()).then(|| self.mark())

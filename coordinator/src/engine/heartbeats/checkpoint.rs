@@ -1,5 +1,5 @@
-//! Checkpoints: what pings changed is committed now and then, in slices, so that little has to be
-//! applied again at a start and the log stays short.
+//! Periodically commits the heartbeat state that pings changed, in slices. This keeps the ping log
+//! and its replay at startup short.
 
 use std::time::Duration;
 
@@ -10,37 +10,37 @@ use vigilmon_common::time::Time;
 use super::owner::Owner;
 use crate::store::Change;
 
-/// How often a checkpoint begins while pings come.
+/// The checkpoint interval while pings arrive.
 const EVERY: Duration = Duration::from_secs(60);
-/// It begins earlier after so many pings: what a start applies again stays small.
+/// This many pings trigger an early checkpoint, which limits the replay at startup.
 const PINGS_MAX: usize = 200_000;
-/// Heartbeats that are committed at once: pings wait behind.
+/// Heartbeats per commit. Pings wait during each commit.
 pub(super) const SLICE: usize = 1000;
-/// Between two slices while nothing else wakes the owner.
+/// The delay between slices while the owner is otherwise idle.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// How far the present checkpoint is, and what the next one is about.
+/// The progress of the current checkpoint, and the changes for the next one.
 pub(super) struct Checkpoint {
-    /// Heartbeats that pings changed, and that are in no checkpoint yet.
+    /// Heartbeats that pings changed since the last checkpoint began.
     pub(super) dirty: Vec<MonitorId>,
-    /// How many pings did.
+    /// The number of those pings.
     pub(super) pings: usize,
-    /// Who waits for one that begins now.
+    /// Callers that requested an immediate checkpoint.
     pub(super) wanted: Vec<oneshot::Sender<Time>>,
     began_at: Duration,
     underway: Option<Underway>,
 }
 
 struct Underway {
-    /// All pings up to this one are applied to what is committed.
+    /// The sequence number of the last ping that the checkpoint covers.
     up_to: u64,
     left: Vec<MonitorId>,
-    /// Who waits for its end, and up to when it has all pings.
+    /// The waiting callers, each with the time up to which all pings are covered.
     waiting: Vec<(oneshot::Sender<Time>, Time)>,
 }
 
 impl Checkpoint {
-    /// Nothing has changed; `now` is monotonic.
+    /// `now` is monotonic.
     pub(super) const fn new(now: Duration) -> Self {
         Self {
             dirty: Vec::new(),
@@ -51,7 +51,7 @@ impl Checkpoint {
         }
     }
 
-    /// How long the next slice has time, if there is one.
+    /// The delay until the next slice, if a checkpoint is running.
     pub(super) fn pause(&self) -> Option<Duration> {
         self.underway.is_some().then_some(PAUSE)
     }
@@ -61,15 +61,16 @@ impl Checkpoint {
         self.underway.is_none() && self.pings > 0 && (aged || self.pings >= PINGS_MAX)
     }
 
-    /// Begins one that has all pings up to the number `up_to`, and those read before `read_by`.
+    /// Starts a checkpoint that covers all pings up to number `up_to`, including all that were read
+    /// before `read_by`.
     fn begin(&mut self, up_to: u64, read_by: Time, now: Duration) {
         self.began_at = now;
         self.pings = 0;
         let mut left = std::mem::take(&mut self.dirty);
-        let wanted = self.wanted.drain(..);
-        let mut waiting: Vec<_> = wanted.map(|done| (done, read_by)).collect();
+        let requests = self.wanted.drain(..);
+        let mut waiting: Vec<_> = requests.map(|done| (done, read_by)).collect();
         if let Some(former) = self.underway.take() {
-            // What is left of one that is under way belongs to this one then.
+            // Take over the remaining work of a running checkpoint.
             left.extend(former.left);
             waiting.extend(former.waiting);
         }
@@ -82,7 +83,7 @@ impl Checkpoint {
 }
 
 impl Owner {
-    /// Goes on with the checkpoint by one slice, or begins one when it is time.
+    /// Starts a checkpoint if one is due or requested, and commits the next slice.
     pub(super) async fn check(&mut self) -> anyhow::Result<()> {
         let now = self.context.clock.monotonic();
         if self.checkpoint.is_due(now) || !self.checkpoint.wanted.is_empty() {
@@ -91,9 +92,9 @@ impl Owner {
         self.slice().await
     }
 
-    /// Every ping that was read before this is applied.
+    /// All pings that were read before this time are applied.
     fn applied_until(&self) -> Time {
-        // In this order: a ping that is read from now on is later than the clock's present time.
+        // Read the clock first, so that any ping that `oldest` misses is later than `now`.
         let now = self.context.clock.now();
         self.in_flight
             .oldest()
@@ -101,26 +102,26 @@ impl Owner {
     }
 
     async fn slice(&mut self) -> anyhow::Result<()> {
-        // Who waits for it wants the mark as of now.
-        let is_waited_for = |underway: &Underway| !underway.waiting.is_empty();
-        let is_wanted = self.checkpoint.underway.as_ref().is_some_and(is_waited_for);
-        let mark = match is_wanted {
+        // A requested checkpoint includes a current liveness mark.
+        let is_waited_for = |running: &Underway| !running.waiting.is_empty();
+        let is_requested = self.checkpoint.underway.as_ref().is_some_and(is_waited_for);
+        let mark = match is_requested {
             true => self.mark_older_than(Duration::ZERO),
             false => None,
         };
-        let Some(underway) = &mut self.checkpoint.underway else {
+        let Some(running) = &mut self.checkpoint.underway else {
             return Ok(());
         };
-        let rest = underway.left.len().saturating_sub(SLICE);
-        let ids = underway.left.split_off(rest);
-        let finished = underway.left.is_empty().then_some(underway.up_to);
+        let rest = running.left.len().saturating_sub(SLICE);
+        let ids = running.left.split_off(rest);
+        let finished = running.left.is_empty().then_some(running.up_to);
         let mut changes = Vec::with_capacity(ids.len() + 1);
         for id in ids {
-            let kept = self.kept.get_mut(&id);
-            // What was committed since with an incident need not be again.
-            if let Some(kept) = kept.filter(|kept| kept.dirty) {
-                kept.dirty = false;
-                let durable = Box::new(kept.state.durable());
+            let entry = self.kept.get_mut(&id);
+            // Skip heartbeats that have since been committed with an incident.
+            if let Some(entry) = entry.filter(|entry| entry.dirty) {
+                entry.dirty = false;
+                let durable = Box::new(entry.state.durable());
                 changes.push(Change::PutHeartbeatDurable(id, durable));
             }
         }
@@ -133,18 +134,18 @@ impl Owner {
             self.context.stores.history.forget_pings(up_to).await?;
             let done = self.checkpoint.underway.take();
             for (done, read_by) in done.into_iter().flat_map(|done| done.waiting) {
-                // Whoever wanted it may have gone.
+                // The caller may have stopped waiting.
                 let _ = done.send(read_by);
             }
         }
         Ok(())
     }
 
-    /// At an orderly stop: a start has nothing to apply again, and knows until when pings could
-    /// come in.
+    /// Writes a final checkpoint and liveness mark at graceful shutdown, so that the next start has
+    /// nothing to replay.
     pub(super) async fn end(&mut self) -> anyhow::Result<()> {
         if let Some(mark) = self.mark_older_than(Duration::ZERO) {
-            // First, since a stop may have no patience for the rest.
+            // Commit the mark first, because the rest may hit the shutdown timeout.
             self.context.stores.state.commit(vec![mark]).await?;
         }
         let now = self.context.clock.monotonic();

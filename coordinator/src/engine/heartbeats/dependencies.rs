@@ -8,10 +8,10 @@ use crate::engine::pending_commit::PendingCommit;
 
 impl Owner {
     pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
-        if let Some(kept) = self.kept.get_mut(&id)
-            && let Some(changed) = out.undelivered(kept.state.incident(), row)
+        if let Some(entry) = self.kept.get_mut(&id)
+            && let Some(changed) = out.undelivered(entry.state.incident(), row)
         {
-            kept.state.complete(changed);
+            entry.state.complete(changed);
         }
     }
 
@@ -23,14 +23,14 @@ impl Owner {
         let has_incident =
             |id: MonitorId| all.get(&id).is_some_and(|it| it.state.incident().is_some());
         for id in self.dependents.take_due(out, monotonic, has_incident) {
-            let Some(kept) = self.kept.get_mut(&id) else {
+            let Some(entry) = self.kept.get_mut(&id) else {
                 continue;
             };
             out.dependencies
                 .passed_at
-                .insert(id, kept.state.last_success());
-            if let Some(changed) = out.update_holds(&self.context, kept.state.incident(), now) {
-                kept.state.complete(changed);
+                .insert(id, entry.state.last_success());
+            if let Some(changed) = out.update_holds(&self.context, entry.state.incident(), now) {
+                entry.state.complete(changed);
             }
         }
     }

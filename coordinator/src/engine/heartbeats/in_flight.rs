@@ -1,8 +1,7 @@
-//! In-flight pings: a deadline waits for those that were read in time.
+//! Tracks in-flight pings, so that a deadline waits for those that arrived in time.
 //!
-//! A ping's time is taken inside the lock. Whoever looks later than a time therefore finds every
-//! ping of before that time that has not been applied: a deadline cannot overtake a ping that came
-//! in time, however slowly its body comes.
+//! A ping is timestamped under the lock. A query made after a given time therefore sees every
+//! unapplied ping from before that time, so a deadline cannot overtake a ping with a slow body.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,12 +10,12 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
-/// See the module.
+/// The timestamps of the unapplied pings of each heartbeat.
 #[derive(Clone, Default)]
 pub(crate) struct InFlightPings(Arc<Mutex<HashMap<MonitorId, Vec<Time>>>>);
 
 impl InFlightPings {
-    /// The head of a ping's request was just read.
+    /// Registers a ping whose request headers were just read.
     pub(crate) fn begin(&self, heartbeat: MonitorId, clock: &SharedClock) -> InFlightPing {
         let mut all = self.lock();
         let at = clock.now();
@@ -29,15 +28,15 @@ impl InFlightPings {
         }
     }
 
-    /// Whether a ping of a heartbeat that was read up to `time` has not been applied yet. To be
-    /// asked once the clock has shown that time.
+    /// Whether the heartbeat has an unapplied ping that was read by `time`. Call this only after
+    /// the clock has reached `time`.
     pub(crate) fn any_read_by(&self, heartbeat: MonitorId, time: Time) -> bool {
         let all = self.lock();
         let times = all.get(&heartbeat);
         times.is_some_and(|times| times.iter().any(|at| *at <= time))
     }
 
-    /// When the oldest ping was read that has not been applied yet.
+    /// The timestamp of the oldest unapplied ping.
     pub(crate) fn oldest(&self) -> Option<Time> {
         self.lock().values().flatten().min().copied()
     }
@@ -47,7 +46,7 @@ impl InFlightPings {
     }
 }
 
-/// A ping whose request is being read or stored; dropped once it is applied, or given up.
+/// A guard for a ping that is being read or stored. Drop it once the ping is applied or abandoned.
 pub struct InFlightPing {
     all: InFlightPings,
     heartbeat: MonitorId,
@@ -55,13 +54,12 @@ pub struct InFlightPing {
 }
 
 impl InFlightPing {
-    /// Of which heartbeat.
     #[must_use]
     pub const fn heartbeat(&self) -> MonitorId {
         self.heartbeat
     }
 
-    /// When its request was read: the ping's time.
+    /// The ping's timestamp: when its request headers were read.
     #[must_use]
     pub const fn at(&self) -> Time {
         self.at
@@ -74,8 +72,8 @@ impl Drop for InFlightPing {
         let Some(times) = all.get_mut(&self.heartbeat) else {
             return;
         };
-        if let Some(place) = times.iter().position(|at| *at == self.at) {
-            times.swap_remove(place);
+        if let Some(index) = times.iter().position(|at| *at == self.at) {
+            times.swap_remove(index);
         }
         if times.is_empty() {
             all.remove(&self.heartbeat);

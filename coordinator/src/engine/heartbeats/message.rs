@@ -1,4 +1,4 @@
-//! What the owner of heartbeats is told, in the order in which it reaches it.
+//! The messages of the heartbeat owner's mailbox.
 
 use std::sync::Arc;
 
@@ -12,88 +12,82 @@ use vigilmon_common::time::Time;
 use super::in_flight::InFlightPing;
 use crate::engine::command::OperatorAction;
 
-/// What a ping's request says.
+/// The parsed content of a ping request.
 #[derive(Clone, Debug)]
 pub struct PingRequest {
-    /// What it means.
     pub signal: Signal,
-    /// Which run it is about; checked by [`vigilmon_common::heartbeat::is_rid`].
+    /// The run ID, validated by [`vigilmon_common::heartbeat::is_rid`].
     pub rid: Option<Box<str>>,
-    /// By which method it came.
     pub method: Method,
-    /// Whence it came, as far as the connection tells.
+    /// The client's address, if known.
     pub from: Option<std::net::IpAddr>,
-    /// What the client calls itself.
+    /// The client's user agent.
     pub agent: Box<str>,
-    /// What is kept of its body; `None` without one.
+    /// The part of the body to store, if there is one.
     pub body: Option<Bytes>,
-    /// The size of its body, as far as it was read.
+    /// The number of body bytes read.
     pub body_size: u64,
-    /// What a failure says to people; made by [`vigilmon_common::heartbeat::failure_message`].
+    /// The failure message for users, from [`vigilmon_common::heartbeat::failure_message`].
     pub message: Option<Box<str>>,
 }
 
-/// Why a ping does not count. Nothing of it is kept then.
+/// The reason that a ping was rejected. A rejected ping is not stored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum PingRefusal {
-    /// Its heartbeat was removed meanwhile.
+    /// The heartbeat was removed.
     #[error("not found")]
     Gone,
-    /// More pings wait than may.
+    /// The mailbox is full.
     #[error("too many pings are queued; try again in a moment")]
     Overloaded,
-    /// The engine stops, or its store fails.
+    /// The engine is stopping, or its store failed.
     #[error("the coordinator is stopping; try again in a moment")]
     Stopping,
 }
 
-/// A ping on its way to the disk.
+/// A ping that is waiting to be stored.
 pub(crate) struct PingMessage {
     pub(crate) ping: InFlightPing,
     pub(crate) request: PingRequest,
-    /// Answered when it is durable and applied.
+    /// Completed once the ping is stored and applied.
     pub(crate) done: oneshot::Sender<Result<(), PingRefusal>>,
 }
 
-/// What the owner of heartbeats is told.
+/// A message to the heartbeat owner.
 pub(crate) enum HeartbeatMessage {
-    /// A ping, to be stored, applied and answered.
+    /// A ping to store, apply and acknowledge.
     Ping(Box<PingMessage>),
-    /// A heartbeat was created or changed; it is committed already.
+    /// A new or updated heartbeat was committed.
     Saved(Arc<Heartbeat>),
-    /// A heartbeat is being removed: what is open closes now.
+    /// A heartbeat is being removed, so its open incident must be resolved.
     Removed {
-        /// Which.
         heartbeat: MonitorId,
-        /// Answered when that is committed: the numbers of pings whose bodies are kept.
+        /// Receives the sequence numbers of the pings with stored bodies, after the commit.
         done: oneshot::Sender<Vec<u64>>,
     },
-    /// Somebody does something to an incident.
+    /// A manual action on an incident.
     OperatorAction(OperatorAction),
-    /// A step of a heartbeat's incident is due.
+    /// An escalation step of a heartbeat's incident is due.
     StepDue {
-        /// The heartbeat.
         heartbeat: MonitorId,
-        /// The step as it waits in the outbox.
+        /// The step's outbox entry.
         row: Box<Row>,
     },
     /// A notification of a heartbeat's incident was skipped or given up.
     Undelivered {
-        /// The heartbeat.
         heartbeat: MonitorId,
-        /// The settled notification.
+        /// The outbox entry, with its final outcome.
         row: Box<Row>,
     },
-    /// All heartbeats are to be stored as they stand, for a backup: pings are not part of one.
+    /// Requests a checkpoint for a backup, which does not include the ping log.
     Checkpoint {
-        /// Answered when that is done: up to when pings are in it.
+        /// Receives the time up to which the completed checkpoint covers all pings.
         done: oneshot::Sender<Time>,
     },
-    /// Somebody wants to see how heartbeats stand.
+    /// Requests the current state of heartbeats.
     Views {
-        /// Which; `None` for all.
+        /// `None` selects all.
         of: Option<Vec<MonitorId>>,
-        /// Gets them.
         reply: oneshot::Sender<Vec<(MonitorId, View)>>,
     },
 }

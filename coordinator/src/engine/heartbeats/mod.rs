@@ -1,13 +1,16 @@
-//! The heartbeat owner: the one place that takes pings, lets deadlines fire and changes the
-//! incidents of heartbeats.
+//! The heartbeat owner: the only task that applies pings, fires deadlines and changes heartbeat
+//! incidents.
 //!
-//! The order of every group: pings are numbered, stored and synced; all go through
-//! [`HeartbeatState::on`](vigilmon_common::heartbeat::HeartbeatState::on); own downtime is told to
-//! all; deadlines fire, as [`Deadlines`](vigilmon_common::heartbeat::Deadlines) says; what must
-//! last is committed and synced; then pings are answered, the notifier is woken, pages are told.
+//! Each batch is processed in this order:
+//! 1. Pings are numbered, stored and synced.
+//! 2. Each is passed to [`HeartbeatState::on`](vigilmon_common::heartbeat::HeartbeatState::on).
+//! 3. Any coordinator downtime is applied to all heartbeats.
+//! 4. Due [`Deadlines`](vigilmon_common::heartbeat::Deadlines) fire.
+//! 5. Durable changes are committed and synced.
+//! 6. Pings are acknowledged, and the notifier and open pages are woken.
 //!
-//! What pings alone change is not committed with them: the log brings it back. Checkpoints keep
-//! the log short.
+//! State that only pings changed is not committed with them, because replaying the ping log
+//! restores it. Checkpoints keep the log short.
 
 mod availability;
 mod checkpoint;
@@ -30,17 +33,16 @@ pub use message::{PingRefusal, PingRequest};
 pub(crate) use owner::Owner;
 pub(crate) use unobserved::{OwnDowntime, OwnDowntimes};
 
-/// Messages that may wait for the owner: pings beyond are refused, other senders wait.
+/// Mailbox capacity. While it is full, pings are rejected and other senders wait.
 pub(crate) const MAILBOX: usize = 8192;
 
-/// The way to the owner, and what it shares with who comes that way; cheap to clone.
+/// A handle to the heartbeat owner and the state that it shares with callers. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Heartbeats {
-    /// What it is told.
     pub(crate) mailbox: mpsc::Sender<HeartbeatMessage>,
     /// Pings that are being read or stored.
     pub(crate) in_flight: InFlightPings,
-    /// Whether pings can come in.
+    /// Whether pings can be received.
     pub(crate) intake: IntakeStatus,
 }
 

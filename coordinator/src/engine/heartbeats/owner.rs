@@ -1,4 +1,4 @@
-//! The owner's loop: groups of messages through the core, and what follows from them.
+//! The heartbeat owner's loop, which applies batches of messages and commits their effects.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,25 +26,25 @@ use crate::engine::pending_commit::{PendingCommit, views};
 use crate::engine::reroutes::{POSTPONE, Reroutes};
 use crate::store::Change;
 
-/// Messages that are applied and committed together.
+/// Maximum number of messages per batch and commit.
 const GROUP_MAX: usize = 4096;
-/// Deadlines that fire in one commit.
+/// Maximum number of deadlines that fire in one commit.
 const FIRE_MAX: usize = 1000;
-/// How often the clocks are looked at while there are heartbeats.
+/// How often the clocks are checked while heartbeats exist.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// A deadline that an in-flight ping may meet is looked at again after this.
+/// The delay before rechecking a deadline that an in-flight ping may meet.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
-/// How often the cache is told of pings that changed no status.
+/// How often the status cache is updated for pings that changed no status.
 const SHOW_EVERY: Duration = Duration::from_secs(1);
 
-/// A heartbeat and what is to be done about it.
+/// A heartbeat's state and its pending writes.
 pub(super) struct Kept {
     pub(super) state: HeartbeatState,
-    /// As it was last put into the cache.
+    /// The latest summary for the status cache.
     pub(super) summary: StatusSummary,
-    /// Whether pings changed what lasts since it was last committed.
+    /// Whether pings changed the durable state since its last commit.
     pub(super) dirty: bool,
-    /// Whether the cache is to be told of its pings.
+    /// Whether the status cache lacks its latest pings.
     stale: bool,
 }
 
@@ -54,7 +54,7 @@ impl Kept {
     }
 }
 
-/// See the module.
+/// The state of the heartbeat owner task.
 pub(crate) struct Owner {
     pub(super) context: EngineContext,
     pub(super) in_flight: InFlightPings,
@@ -63,10 +63,10 @@ pub(crate) struct Owner {
     pub(super) bodies: Bodies,
     pub(super) intake: IntakeStatus,
     pub(super) availability: Availability,
-    /// What is stored of when pings could last come in.
+    /// The stored liveness mark: the last time at which pings could be received.
     pub(super) marked_at: Time,
     pub(super) checkpoint: Checkpoint,
-    /// The number of the newest ping.
+    /// The sequence number of the newest ping.
     pub(super) seq: u64,
     pub(super) unobserved: UnobservedPings,
     pub(super) reroutes: Reroutes,
@@ -74,21 +74,21 @@ pub(crate) struct Owner {
     told: watch::Sender<Option<OwnDowntimes>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
-    /// Whose pings the cache is to be told of.
+    /// Heartbeats whose latest pings are not in the status cache yet.
     stale: Vec<MonitorId>,
     shown_at: Duration,
 }
 
 impl Owner {
-    /// Starts without heartbeats; `told` gets what the system incident `own_downtime` lists, and
-    /// all bodies that are kept take no more than `bodies_max` bytes.
+    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `own_downtime`
+    /// system incident. `bodies_max` limits the total bytes of stored ping bodies.
     pub(crate) fn new(
         context: EngineContext,
         shared: &Heartbeats,
-        told: watch::Sender<Option<OwnDowntimes>>,
+        downtimes: watch::Sender<Option<OwnDowntimes>>,
         bodies_max: u64,
     ) -> Self {
-        let shown_at = context.clock.monotonic();
+        let monotonic = context.clock.monotonic();
         Self {
             in_flight: shared.in_flight.clone(),
             kept: HashMap::new(),
@@ -97,21 +97,21 @@ impl Owner {
             intake: shared.intake.clone(),
             availability: Availability::new(None),
             marked_at: Time::EPOCH,
-            checkpoint: Checkpoint::new(shown_at),
+            checkpoint: Checkpoint::new(monotonic),
             seq: 0,
-            unobserved: UnobservedPings::new(shown_at),
+            unobserved: UnobservedPings::new(monotonic),
             reroutes: Reroutes::default(),
             dependents: Dependents::new(&context),
-            told,
+            told: downtimes,
             effects: Vec::new(),
             summaries: Vec::new(),
             stale: Vec::new(),
-            shown_at,
+            shown_at: monotonic,
             context,
         }
     }
 
-    /// Takes a heartbeat as it was stored.
+    /// Adds a heartbeat with its stored state.
     pub(crate) fn adopt(&mut self, heartbeat: &Heartbeat, durable: Durable, now: Time) {
         let id = heartbeat.id;
         if let Some(miss) = &durable.unobserved {
@@ -121,41 +121,41 @@ impl Owner {
         if state.incident().is_some() {
             self.dependents.add(id);
         }
-        let kept = Kept {
+        let entry = Kept {
             summary: state.status_summary(),
             state,
             dirty: false,
             stale: false,
         };
         let project = self.context.projects.get(heartbeat.project);
-        project.heartbeat_statuses.put([(id, kept.summary)]);
-        self.deadlines.set(id, kept.state.next_wake());
-        self.kept.insert(id, kept);
+        project.heartbeat_statuses.put([(id, entry.summary)]);
+        self.deadlines.set(id, entry.state.next_wake());
+        self.kept.insert(id, entry);
     }
 
-    /// Serves the mailbox until `stop`, then what still waits in it.
+    /// Processes messages until `stop` is canceled, and then drains the mailbox.
     pub(crate) async fn run(
         mut self,
         mut mailbox: mpsc::Receiver<HeartbeatMessage>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
-        let mut group = Vec::with_capacity(GROUP_MAX);
+        let mut batch = Vec::with_capacity(GROUP_MAX);
         loop {
             let sleep = self.sleep();
             tokio::select! {
                 biased;
-                taken = mailbox.recv_many(&mut group, GROUP_MAX) => if taken == 0 {
+                taken = mailbox.recv_many(&mut batch, GROUP_MAX) => if taken == 0 {
                     return self.end().await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
                 () = self.dependents.ready(self.context.clock.monotonic()) => {}
                 () = wait(sleep) => {}
             }
-            self.apply(&mut group).await?;
+            self.apply(&mut batch).await?;
         }
     }
 
-    /// How long nothing has to be done; `None` while there is no heartbeat.
+    /// The time until the next scheduled work. `None` while there are no heartbeats.
     fn sleep(&self) -> Option<Duration> {
         if let Some(pause) = self.checkpoint.pause() {
             return Some(pause);
@@ -164,21 +164,21 @@ impl Owner {
             return None;
         }
         let due = self.deadlines.first();
-        // None fires while pings cannot come in.
+        // No deadline fires while pings cannot be received.
         let due = due.filter(|_| self.availability.intake() == Intake::Open);
         let now = self.context.clock.now();
-        // A deadline fires later than it is.
+        // A deadline is due only strictly after its time.
         let due = due.map_or(LOOK_EVERY, |at| (at + Duration::from_millis(1)).since(now));
         Some(due.min(LOOK_EVERY))
     }
 
-    async fn apply(&mut self, group: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
-        let watch = self.context.metrics.start_batch();
+    async fn apply(&mut self, batch: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
+        let timer = self.context.metrics.start_batch();
         let mut out = PendingCommit::default();
         self.look(&mut out).await?;
         let mut pings = Vec::new();
         let now = self.context.clock.now();
-        for message in group.drain(..) {
+        for message in batch.drain(..) {
             match message {
                 HeartbeatMessage::Ping(ping) => pings.push(*ping),
                 other => self.take(other, now, &mut out),
@@ -186,7 +186,7 @@ impl Owner {
         }
         let had_pings = !pings.is_empty();
         let waiting = self.pings(pings, &mut out).await?;
-        // Storing may have taken long.
+        // Check again, because the write may have been slow.
         self.look(&mut out).await?;
         let all_fired = self.fire(&mut out);
         self.reroute(&mut out);
@@ -195,12 +195,12 @@ impl Owner {
         out.changes.extend(mark);
         self.commit(&mut out).await?;
         for done in waiting {
-            // Whoever pinged may have gone.
+            // The client may have disconnected.
             let _ = done.send(Ok(()));
         }
         self.hand_over(out);
         if had_pings {
-            self.context.metrics.committed(watch.elapsed());
+            self.context.metrics.committed(timer.elapsed());
         }
         self.note_full();
         if all_fired {
@@ -210,7 +210,7 @@ impl Owner {
         self.check().await
     }
 
-    /// Everything that is no ping, put to the core one by one.
+    /// Handles any message other than a ping.
     fn take(&mut self, message: HeartbeatMessage, now: Time, out: &mut PendingCommit) {
         match message {
             HeartbeatMessage::Ping(_) => {}
@@ -228,7 +228,7 @@ impl Owner {
             }
             HeartbeatMessage::Checkpoint { done } => self.checkpoint.wanted.push(done),
             HeartbeatMessage::Views { of, reply } => {
-                let views = views(&self.kept, of, |kept| kept.state.view(now));
+                let views = views(&self.kept, of, |entry| entry.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
             }
         }
@@ -238,7 +238,7 @@ impl Owner {
         let id = heartbeat.id;
         if !self.kept.contains_key(&id) {
             if self.kept.is_empty() {
-                // Nobody has looked while there was none.
+                // The clocks were not checked while there were no heartbeats.
                 self.availability = Availability::new(None);
             }
             self.adopt(heartbeat, Durable::default(), now);
@@ -251,21 +251,22 @@ impl Owner {
         }
     }
 
-    /// Closes what is open; the numbers of pings whose bodies are kept.
+    /// Resolves the open incident, and returns the sequence numbers of the pings with stored
+    /// bodies.
     fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> Vec<u64> {
         let _ = self.decide(id, Input::Removed, now, out);
-        // What closed it is committed from here; the heartbeat's own record by the fleet.
+        // This owner commits the resolution. The fleet owner deletes the heartbeat's record.
         self.summaries.retain(|(of, _)| *of != id);
         self.deadlines.set(id, None);
         self.unobserved.note(id, None, None);
         out.save.remove(&id);
-        let Some(gone) = self.kept.remove(&id) else {
+        let Some(removed) = self.kept.remove(&id) else {
             return Vec::new();
         };
-        let project = self.context.projects.get(gone.project());
+        let project = self.context.projects.get(removed.project());
         project.heartbeat_statuses.remove(id);
         self.context.ancestors.remove(id);
-        let durable = gone.state.durable();
+        let durable = removed.state.durable();
         let bodies: Vec<u64> = durable.bodies.iter().map(|body| body.seq).collect();
         for seq in &bodies {
             self.bodies.forget(*seq);
@@ -278,12 +279,12 @@ impl Owner {
     fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
         let id = action.monitor;
         self.refresh_incident(id, now, out);
-        let open = self.kept.get(&id).and_then(|kept| {
-            let name = kept.state.heartbeat().spec.name.clone();
-            Some((kept.state.incident()?.clone(), name))
+        let open = self.kept.get(&id).and_then(|entry| {
+            let name = entry.state.heartbeat().spec.name.clone();
+            Some((entry.state.incident()?.clone(), name))
         });
-        out.action(action, open, now, |by, what, out| {
-            self.decide(id, Input::Action(by, what), now, out)
+        out.action(action, open, now, |by, kind, out| {
+            self.decide(id, Input::Action(by, kind), now, out)
         });
     }
 
@@ -294,18 +295,18 @@ impl Owner {
             return;
         }
         self.refresh_incident(id, now, out);
-        let kept = self.kept.get_mut(&id);
-        let open = kept.as_ref().and_then(|kept| kept.state.incident());
-        let notify = kept
+        let entry = self.kept.get_mut(&id);
+        let open = entry.as_ref().and_then(|entry| entry.state.incident());
+        let notify = entry
             .as_ref()
-            .map_or(&[][..], |kept| &kept.state.heartbeat().spec.notify);
+            .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
         let committed = out.step(&self.context, row, open, notify, now);
-        if let (Some(kept), Some(committed)) = (kept, committed) {
-            kept.state.complete(committed);
+        if let (Some(entry), Some(committed)) = (entry, committed) {
+            entry.state.complete(committed);
         }
     }
 
-    /// One input through the core; what follows is gathered.
+    /// Applies one input to a heartbeat's state, and collects the effects in `out`.
     pub(super) fn decide(
         &mut self,
         id: MonitorId,
@@ -313,46 +314,46 @@ impl Owner {
         now: Time,
         out: &mut PendingCommit,
     ) -> Result<(), Refusal> {
-        let Some(kept) = self.kept.get_mut(&id) else {
+        let Some(entry) = self.kept.get_mut(&id) else {
             return Ok(());
         };
-        let answer = kept.state.on(input, now, &mut self.effects);
+        let result = entry.state.on(input, now, &mut self.effects);
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::Transition(incident) => {
-                    let notify = &kept.state.heartbeat().spec.notify;
+                    let notify = &entry.state.heartbeat().spec.notify;
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
-                    kept.state.complete(committed);
+                    entry.state.complete(committed);
                 }
-                Effect::Status { .. } => out.changed(kept.project()),
+                Effect::Status { .. } => out.changed(entry.project()),
                 Effect::Unobserved => {
-                    self.unobserved.note(id, kept.state.unobserved(), Some(now));
+                    self.unobserved.note(id, entry.state.unobserved(), Some(now));
                 }
                 Effect::Save => {
                     out.save.insert(id);
                 }
             }
         }
-        let summary = kept.state.status_summary();
-        if summary.status != kept.summary.status {
-            kept.summary = summary;
+        let summary = entry.state.status_summary();
+        if summary.status != entry.summary.status {
+            entry.summary = summary;
             self.summaries.push((id, summary));
-        } else if summary != kept.summary {
-            kept.summary = summary;
-            if !std::mem::replace(&mut kept.stale, true) {
+        } else if summary != entry.summary {
+            entry.summary = summary;
+            if !std::mem::replace(&mut entry.stale, true) {
                 self.stale.push(id);
             }
         }
-        self.deadlines.set(id, kept.state.next_wake());
-        answer
+        self.deadlines.set(id, entry.state.next_wake());
+        result
     }
 
-    /// Lets deadlines fire as [`Deadlines`] says; whether none is left that could.
+    /// Fires the due [`Deadlines`]. Returns whether none is left that could fire.
     fn fire(&mut self, out: &mut PendingCommit) -> bool {
         match self.availability.intake() {
             Intake::Open => {}
             Intake::Full => return true,
-            // After a start it is known only later whose ping is missing.
+            // After a start, the missing pings are not known until the servers are open.
             Intake::Closed => return false,
         }
         let now = self.availability.last_open();
@@ -371,25 +372,25 @@ impl Owner {
         false
     }
 
-    /// What must last is committed in one batch.
+    /// Commits the batch's durable changes.
     pub(super) async fn commit(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
         let durable = |id| {
-            let kept = self.kept.get_mut(&id)?;
-            kept.dirty = false;
-            let durable = Change::PutHeartbeatDurable(id, Box::new(kept.state.durable()));
-            Some((kept.state.incident().cloned(), durable))
+            let entry = self.kept.get_mut(&id)?;
+            entry.dirty = false;
+            let durable = Change::PutHeartbeatDurable(id, Box::new(entry.state.durable()));
+            Some((entry.state.incident().cloned(), durable))
         };
         out.commit(&self.context, durable).await
     }
 
-    /// What is on the disk may be told.
+    /// Publishes the effects of a committed batch.
     pub(super) fn hand_over(&mut self, out: PendingCommit) {
         let changed = out.changed_monitors();
         let summaries = self.summaries.drain(..);
         out.hand_over(&self.context, || {
             for (id, summary) in summaries {
-                if let Some(kept) = self.kept.get(&id) {
-                    let project = self.context.projects.get(kept.project());
+                if let Some(entry) = self.kept.get(&id) {
+                    let project = self.context.projects.get(entry.project());
                     project.heartbeat_statuses.put([(id, summary)]);
                 }
             }
@@ -402,19 +403,20 @@ impl Owner {
         dependencies::publish(&self.context, changed, verified);
     }
 
-    /// The fleet owner keeps the system incident of our own downtime.
+    /// Sends changes to the fleet owner, which maintains the `own_downtime` system incident.
     pub(super) fn tell(&mut self) {
-        let kept = &self.kept;
+        let heartbeats = &self.kept;
         let name = |id| {
-            let heartbeat = kept.get(&id)?.state.heartbeat();
+            let heartbeat = heartbeats.get(&id)?.state.heartbeat();
             Some((heartbeat.project, heartbeat.spec.name.to_string()))
         };
-        if let Some(now) = self.unobserved.take(name) {
-            self.told.send_replace(Some(now));
+        if let Some(downtimes) = self.unobserved.take(name) {
+            self.told.send_replace(Some(downtimes));
         }
     }
 
-    /// The cache is told of pings that changed no status, seldom: readers must not wait for pings.
+    /// Updates the status cache for pings that changed no status. This is rate-limited, so that
+    /// pings do not block readers.
     fn show(&mut self) {
         let now = self.context.clock.monotonic();
         if self.stale.is_empty() || now.saturating_sub(self.shown_at) < SHOW_EVERY {
@@ -423,10 +425,10 @@ impl Owner {
         self.shown_at = now;
         let mut by_project: HashMap<ProjectId, Vec<_>> = HashMap::new();
         for id in self.stale.drain(..) {
-            if let Some(kept) = self.kept.get_mut(&id) {
-                kept.stale = false;
-                let summaries = by_project.entry(kept.project()).or_default();
-                summaries.push((id, kept.summary));
+            if let Some(entry) = self.kept.get_mut(&id) {
+                entry.stale = false;
+                let summaries = by_project.entry(entry.project()).or_default();
+                summaries.push((id, entry.summary));
             }
         }
         for (id, summaries) in by_project {
@@ -437,7 +439,7 @@ impl Owner {
     }
 }
 
-/// Sleeps; for ever where nothing has to be done.
+/// Sleeps forever if `sleep` is `None`.
 async fn wait(sleep: Option<Duration>) {
     match sleep {
         Some(sleep) => tokio::time::sleep(sleep).await,

@@ -1,4 +1,4 @@
-//! Pings: numbered, stored in one group, applied in their order.
+//! Numbers pings, stores them as one batch, and applies them in order.
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -13,10 +13,9 @@ use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::StoredPing;
 
-/// Who waits for the answer to a ping.
 type Waiting = oneshot::Sender<Result<(), PingRefusal>>;
 
-/// Pings that are stored together, and who waits for them.
+/// Pings that are stored together, with their reply channels.
 #[derive(Default)]
 struct Entered {
     group: PingGroup<Option<Bytes>>,
@@ -25,7 +24,7 @@ struct Entered {
 }
 
 impl Owner {
-    /// Stores pings and puts them to the core; who waits for them is returned.
+    /// Stores and applies pings, and returns their reply channels.
     pub(super) async fn pings(
         &mut self,
         messages: Vec<PingMessage>,
@@ -34,15 +33,15 @@ impl Owner {
         if messages.is_empty() {
             return Ok(Vec::new());
         }
-        let mut entered = Entered::default();
+        let mut batch = Entered::default();
         for message in messages {
-            self.enter(message, &mut entered);
+            self.enter(message, &mut batch);
         }
         let Entered {
             group,
             waiting,
             in_flight,
-        } = entered;
+        } = batch;
         let thinned = group.sharing();
         let mut stored = Vec::new();
         let mut drop_bodies = Vec::new();
@@ -56,41 +55,40 @@ impl Owner {
             history.append_pings(stored, drop_bodies).await?;
             fault::point("after-pings");
         }
-        let answered = u64::try_from(waiting.len()).unwrap_or(u64::MAX);
+        let total = u64::try_from(waiting.len()).unwrap_or(u64::MAX);
         let counters = &self.context.metrics.heartbeats.pings;
-        counters.accepted.inc_by(answered.saturating_sub(thinned));
+        counters.accepted.inc_by(total.saturating_sub(thinned));
         counters.thinned.inc_by(thinned);
         self.apply_pings(&pings, out);
-        // They are applied: deadlines need not wait for them any more.
+        // The pings are applied, so deadlines no longer need to wait for them.
         drop(in_flight);
         Ok(waiting)
     }
 
-    /// Puts a ping into the group.
-    fn enter(&mut self, message: PingMessage, entered: &mut Entered) {
+    fn enter(&mut self, message: PingMessage, batch: &mut Entered) {
         let PingMessage {
             ping: in_flight,
             request,
             done,
         } = message;
         let id = in_flight.heartbeat();
-        let Some(kept) = self.kept.get_mut(&id) else {
+        let Some(entry) = self.kept.get_mut(&id) else {
             let _ = done.send(Err(PingRefusal::Gone));
             return;
         };
-        // The clock may have been set back since it was read, and all that is known with it.
+        // The clock, and with it all tracked times, may have been set back since the ping was read.
         let at = in_flight.at().min(self.context.clock.now());
         let (ping, body) = ping((id, at), request);
-        entered.waiting.push(done);
-        entered.in_flight.push(in_flight);
-        entered.group.enter(&mut kept.state, ping, body);
+        batch.waiting.push(done);
+        batch.in_flight.push(in_flight);
+        batch.group.enter(&mut entry.state, ping, body);
     }
 
-    /// Takes note of a row that is about to be stored, and of the bodies that go for its own.
+    /// Records a ping that is about to be stored, and collects the bodies that it evicts.
     fn place(&mut self, ping: &Ping, drop_bodies: &mut Vec<u64>) {
         self.seq = ping.seq;
-        if let Some(kept) = self.kept.get_mut(&ping.heartbeat) {
-            for seq in kept.state.body_drops(ping) {
+        if let Some(entry) = self.kept.get_mut(&ping.heartbeat) {
+            for seq in entry.state.body_drops(ping) {
                 self.bodies.forget(seq);
                 drop_bodies.push(seq);
             }
@@ -100,26 +98,26 @@ impl Owner {
         }
     }
 
-    /// Makes room for a body among all that are kept.
+    /// Accounts for a body, and evicts others to stay within the total limit.
     fn keep_body(&mut self, ping: &Ping, drop_bodies: &mut Vec<u64>) {
         for (id, seq) in self.bodies.keep(ping.seq, ping.heartbeat, ping.body_kept) {
             drop_bodies.push(seq);
             self.context.metrics.heartbeats.bodies_dropped.inc();
-            if let Some(kept) = self.kept.get_mut(&id) {
-                kept.state.body_dropped(seq);
+            if let Some(entry) = self.kept.get_mut(&id) {
+                entry.state.body_dropped(seq);
             }
         }
     }
 
-    /// Pings that are stored go through the core.
+    /// Applies stored pings to their heartbeats.
     pub(super) fn apply_pings(&mut self, pings: &[Ping], out: &mut PendingCommit) {
         let now = self.context.clock.now();
         for ping in pings {
             self.seq = self.seq.max(ping.seq);
             let id = ping.heartbeat;
             let _ = self.decide(id, Input::Ping(ping), now, out);
-            if let Some(kept) = self.kept.get_mut(&id)
-                && !std::mem::replace(&mut kept.dirty, true)
+            if let Some(entry) = self.kept.get_mut(&id)
+                && !std::mem::replace(&mut entry.dirty, true)
             {
                 self.checkpoint.dirty.push(id);
             }
@@ -128,10 +126,10 @@ impl Owner {
     }
 }
 
-/// A ping as its request says it, without numbers, and what is kept of its body.
+/// Converts a request to an unnumbered ping and the body to store.
 fn ping((heartbeat, at): (MonitorId, Time), request: PingRequest) -> (Ping, Option<Bytes>) {
     let body = request.body.filter(|body| !body.is_empty());
-    let kept = body.as_ref().map_or(0, Bytes::len);
+    let stored_len = body.as_ref().map_or(0, Bytes::len);
     let ping = Ping {
         heartbeat,
         seq: 0,
@@ -145,7 +143,7 @@ fn ping((heartbeat, at): (MonitorId, Time), request: PingRequest) -> (Ping, Opti
         agent: request.agent,
         count: 1,
         shared: false,
-        body_kept: u32::try_from(kept).unwrap_or(u32::MAX),
+        body_kept: u32::try_from(stored_len).unwrap_or(u32::MAX),
         body_size: request.body_size,
         message: request.message,
     };

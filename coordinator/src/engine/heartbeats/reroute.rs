@@ -11,63 +11,63 @@ use crate::engine::reroutes::{StoredOutbox, has_current_routes};
 impl Owner {
     /// Prepares the open incidents that an older version stored for rerouting.
     pub(in crate::engine) fn rebuild_scheduled(&mut self, outbox: &StoredOutbox<'_>, now: Time) {
-        for kept in self.kept.values_mut() {
-            let routing = self.context.projects.get(kept.project()).routing();
-            let rows = outbox.rows(kept.state.incident());
-            kept.state.rebuild_scheduled(rows, &routing, now);
+        for entry in self.kept.values_mut() {
+            let routing = self.context.projects.get(entry.project()).routing();
+            let rows = outbox.rows(entry.state.incident());
+            entry.state.rebuild_scheduled(rows, &routing, now);
         }
     }
 
     pub(super) fn reroute(&mut self, out: &mut PendingCommit) {
         let version = self.context.projects.routing_version();
         let all = self.kept.iter();
-        let open = all.filter_map(|(id, kept)| kept.state.incident().map(|_| *id));
+        let open = all.filter_map(|(id, entry)| entry.state.incident().map(|_| *id));
         for id in self.reroutes.take(version, open) {
-            let Some(kept) = self.kept.get(&id).filter(|_| self.has_incident(id)) else {
+            let Some(entry) = self.kept.get(&id).filter(|_| self.has_incident(id)) else {
                 continue;
             };
-            let routing = out.routing(&self.context, kept.project());
+            let routing = out.routing(&self.context, entry.project());
             if !self.is_current(id, Some(&routing)) {
                 self.reroutes.add(id);
                 continue;
             }
             let now = self.context.clock.now();
             self.refresh_incident(id, now, out);
-            let Some(kept) = self.kept.get_mut(&id) else {
+            let Some(entry) = self.kept.get_mut(&id) else {
                 continue;
             };
-            let (open, notify) = (kept.state.incident(), &kept.state.heartbeat().spec.notify);
+            let (open, notify) = (entry.state.incident(), &entry.state.heartbeat().spec.notify);
             if let Some(committed) = out.reroute(&self.context, &routing, open, notify, now) {
-                kept.state.complete(committed);
+                entry.state.complete(committed);
             }
         }
     }
 
     pub(super) fn has_incident(&self, id: MonitorId) -> bool {
-        let kept = self.kept.get(&id);
-        kept.is_some_and(|kept| kept.state.incident().is_some())
+        let entry = self.kept.get(&id);
+        entry.is_some_and(|entry| entry.state.incident().is_some())
     }
 
     /// Whether the heartbeat and its routing both reflect the last configuration change. `routing`
     /// defaults to the published one.
     pub(super) fn is_current(&self, id: MonitorId, routing: Option<&Routing>) -> bool {
-        let Some(kept) = self.kept.get(&id) else {
+        let Some(entry) = self.kept.get(&id) else {
             return true;
         };
-        let project = self.context.projects.get(kept.project());
+        let project = self.context.projects.get(entry.project());
         let (directory, published) = (project.directory.read(), project.routing());
         let saved = directory.heartbeat_by_id(id);
-        saved.is_none_or(|saved| kept.state.heartbeat().spec == saved.spec)
+        saved.is_none_or(|saved| entry.state.heartbeat().spec == saved.spec)
             && has_current_routes(routing.unwrap_or(&published), &directory)
     }
 
     /// Brings the open incident up to date for a notification.
     pub(super) fn refresh_incident(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) {
-        if let Some(kept) = self.kept.get_mut(&id)
-            && kept.state.refresh_incident(now)
+        if let Some(entry) = self.kept.get_mut(&id)
+            && entry.state.refresh_incident(now)
         {
             out.save.insert(id);
-            out.changed(kept.project());
+            out.changed(entry.project());
         }
     }
 }

@@ -1,9 +1,9 @@
-//! Heartbeats whose ping may be missing through our own downtime: what the system incident
-//! `own_downtime` lists.
+//! Tracks the heartbeats whose ping may have been lost to coordinator downtime, for the
+//! `own_downtime` system incident.
 //!
-//! After a downtime they are listed when their ping is due. Where the connection limit stays
-//! reached there may be no end of it, and alarms are silent meanwhile: so once it has lasted for
-//! longer than a short downtime, those whose deadline is over are listed at once.
+//! After a downtime, a heartbeat is listed when its ping is due. A server can stay at its
+//! connection limit indefinitely, which suppresses alerts. Once that outlasts a short downtime,
+//! overdue heartbeats are therefore listed immediately.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use vigilmon_common::time::Time;
 
 use super::owner::Owner;
 
-/// How often it is looked at who is due while the connection limit is reached.
+/// How often to scan for overdue heartbeats while at the connection limit.
 const FULL_EVERY: Duration = Duration::from_secs(1);
 
 /// The listed heartbeats of each project that has any.
@@ -25,11 +25,11 @@ pub(crate) type OwnDowntimes = BTreeMap<ProjectId, OwnDowntime>;
 pub(crate) struct OwnDowntime {
     /// Their names, sorted.
     pub(crate) names: Vec<String>,
-    /// The newest downtime that one of them is about.
+    /// The latest downtime that affects any of them.
     pub(crate) downtime: Option<Downtime>,
-    /// When the newest of them joined.
+    /// When a heartbeat was last added.
     pub(crate) joined: Option<Time>,
-    /// Whether the connection limit is reached now, and has been for long.
+    /// Whether a server has been at its connection limit for longer than a short downtime.
     pub(crate) is_full: bool,
 }
 
@@ -37,12 +37,12 @@ pub(crate) struct OwnDowntime {
 struct Listed {
     downtime: Downtime,
     joined: Time,
-    /// The deadline that was over while the connection limit was reached. It is another one once
-    /// the job pings, or that downtime is told to the heartbeat.
+    /// The deadline that passed while at the connection limit. The heartbeat's deadline changes
+    /// once the job pings or the downtime is applied.
     waits: Option<Time>,
 }
 
-/// Which heartbeats are listed, and whether that has changed since it was last told.
+/// The listed heartbeats, and whether they changed since the last report.
 #[derive(Debug)]
 pub(super) struct UnobservedPings {
     listed: BTreeMap<MonitorId, Listed>,
@@ -52,7 +52,7 @@ pub(super) struct UnobservedPings {
 }
 
 impl UnobservedPings {
-    /// Nothing is listed; that was not told yet.
+    /// Starts as changed, so that the empty list is reported.
     pub(super) const fn new(now: Duration) -> Self {
         Self {
             listed: BTreeMap::new(),
@@ -62,8 +62,8 @@ impl UnobservedPings {
         }
     }
 
-    /// A heartbeat stands so now; a miss that was listed before a start joins as of when the ping
-    /// was due.
+    /// Lists a heartbeat, or unlists it if `miss` is `None`. Without `now`, as for a miss loaded at
+    /// startup, it counts as added when its ping was due.
     pub(super) fn note(&mut self, id: MonitorId, miss: Option<&Unobserved>, now: Option<Time>) {
         let listed = miss.map(|miss| Listed {
             downtime: miss.downtime,
@@ -77,12 +77,12 @@ impl UnobservedPings {
         self.changed |= miss.is_some() || former.is_some();
     }
 
-    /// A heartbeat may have got another name.
+    /// Triggers a new report if the heartbeat is listed, because its name may have changed.
     pub(super) fn renamed(&mut self, id: MonitorId) {
         self.changed |= self.listed.contains_key(&id);
     }
 
-    /// What is to be told, if it has changed since.
+    /// The listed heartbeats, if they changed since the last call.
     pub(super) fn take(
         &mut self,
         name: impl Fn(MonitorId) -> Option<(ProjectId, String)>,
@@ -109,7 +109,7 @@ impl UnobservedPings {
 }
 
 impl Owner {
-    /// While the connection limit has been reached for long: whose ping is due, and may wait.
+    /// Lists the overdue heartbeats during a prolonged period at the connection limit.
     pub(super) fn note_full(&mut self) {
         let clock = &self.context.clock;
         let (now, monotonic) = (clock.now(), clock.monotonic());
@@ -118,7 +118,7 @@ impl Owner {
             return;
         }
         unobserved.full_noted = monotonic;
-        let alarm = |id: &MonitorId| self.kept.get(id).and_then(|kept| kept.state.alarm_at());
+        let alarm = |id: &MonitorId| self.kept.get(id).and_then(|heartbeat| heartbeat.state.alarm_at());
         let before = (unobserved.is_full, unobserved.listed.len());
         let listed = &mut unobserved.listed;
         listed.retain(|id, listed| listed.waits.is_none() || listed.waits == alarm(id));
@@ -137,8 +137,8 @@ impl Owner {
             stepped: Duration::ZERO,
         };
         for id in self.kept.keys() {
-            let waits = alarm(id).filter(|at| *at < now);
-            if waits.is_none() {
+            let missed_deadline = alarm(id).filter(|at| *at < now);
+            if missed_deadline.is_none() {
                 continue;
             }
             let listed = unobserved.listed.entry(*id).or_insert_with(|| {
@@ -146,7 +146,7 @@ impl Owner {
                 Listed {
                     downtime,
                     joined: now,
-                    waits,
+                    waits: missed_deadline,
                 }
             });
             listed.downtime = downtime;

@@ -11,7 +11,7 @@ use super::Watched;
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::PendingCommit;
 
-/// The state of a monitor when one of its rows was last held for its checks.
+/// The state of a monitor when one of its outbox entries was last held to await checks.
 pub(super) struct AwaitedChecks {
     incident: IncidentId,
     since: Time,
@@ -20,7 +20,7 @@ pub(super) struct AwaitedChecks {
 }
 
 impl Watched {
-    /// Returns whether a due row of the open incident was held.
+    /// Returns whether a due outbox entry of the open incident was held.
     pub(super) fn await_checks(
         &mut self,
         context: &EngineContext,
@@ -56,7 +56,7 @@ impl Watched {
         true
     }
 
-    /// Reevaluates the held rows when the checks change.
+    /// Reevaluates the held outbox entries when the checks change.
     pub(super) fn wake_held_rows(&mut self, out: &mut PendingCommit) {
         let state = &self.state;
         let changed = self.awaited.take_if(|awaited| {

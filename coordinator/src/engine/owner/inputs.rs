@@ -1,6 +1,5 @@
-//! Everything that an owner is told beside live results, put to the core one by one.
-//!
-//! Nothing leaves here: what follows is gathered for the group's commit.
+//! Handles a shard owner's messages other than live results. Their effects are collected for the
+//! batch's commit.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -71,19 +70,19 @@ impl Owner {
             ShardMessage::Saved(monitor) => self.saved(monitor, now, out),
             ShardMessage::Removed { monitor, done } => {
                 let _ = self.decide(monitor, Input::Removed, now, out);
-                // What closed it is committed from here; the monitor's own record by the fleet.
+                // This owner commits the resolution. The fleet owner deletes the monitor's record.
                 self.summaries.retain(|(id, _)| *id != monitor);
-                if let Some(gone) = self.monitors.remove(&monitor) {
-                    let project = self.context.projects.get(gone.monitor.project);
+                if let Some(removed) = self.monitors.remove(&monitor) {
+                    let project = self.context.projects.get(removed.monitor.project);
                     self.unpublished.push((project.id, monitor));
                     project.statuses.remove(monitor);
                     project.readings.remove(monitor);
                     out.changes
-                        .push(Change::PutDurable(monitor, Box::new(gone.state.durable())));
+                        .push(Change::PutDurable(monitor, Box::new(removed.state.durable())));
                 }
                 out.save.remove(&monitor);
                 out.replies.push(Box::new(move || {
-                    // Whoever asked may have gone.
+                    // The caller may have stopped waiting.
                     let _ = done.send(());
                 }));
             }
@@ -128,7 +127,7 @@ impl Owner {
                 open.push(monitor);
             }
         }
-        // After a start each agent is asked once more about what is open.
+        // Once per start, request another summary from each agent for the open incidents.
         if !open.is_empty() && self.asked_again.insert(agent) {
             self.context.dispatch.ask_summary(agent, open);
         }
@@ -180,8 +179,8 @@ impl Owner {
             let name = watched.monitor.spec.name.clone();
             Some((watched.state.incident()?.clone(), name))
         });
-        out.action(action, open, now, |by, what, out| {
-            self.decide(id, Input::Action(by, what), now, out)
+        out.action(action, open, now, |by, kind, out| {
+            self.decide(id, Input::Action(by, kind), now, out)
         });
     }
 
@@ -193,7 +192,7 @@ impl Owner {
         };
         let is_warning = matches!(row.subject, RowSubject::Warning(_));
         let open = watched.state.incident();
-        let is_it = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
+        let is_for_open = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
         let is_unknown = watched.state.status_summary().status == Status::Unknown;
         let is_current = {
             let project = self.context.projects.get(watched.monitor.project);
@@ -201,7 +200,7 @@ impl Owner {
             watched.is_current(&directory) && has_current_routes(&project.routing(), &directory)
         };
         if !is_current
-            || (is_it && watched.awaits_results(self.started, now))
+            || (is_for_open && watched.awaits_results(self.started, now))
             || (is_warning && is_early && is_unknown)
         {
             let next_at = now + POSTPONE;
@@ -220,7 +219,7 @@ impl Owner {
             out.save.insert(monitor);
             return;
         }
-        if is_it && watched.await_checks(&self.context, &row, now, out) {
+        if is_for_open && watched.await_checks(&self.context, &row, now, out) {
             return;
         }
         watched.state.refresh_incident(now);

@@ -1,4 +1,4 @@
-//! What shard owners are told, in the order in which it reaches them.
+//! The messages of a shard owner's mailbox, and queries across all shard owners.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,24 +20,21 @@ use crate::store::RegionResult;
 /// Receives a value for each requested monitor that the owner has.
 type Reply<T> = oneshot::Sender<Vec<(MonitorId, T)>>;
 
-/// What a shard owner is told.
+/// A message to a shard owner.
 pub(crate) enum ShardMessage {
-    /// Live results, to be stored, decided and acknowledged.
+    /// Live results to store, evaluate and acknowledge.
     Results {
-        /// The results.
         results: Vec<RegionResult>,
-        /// Answered when they are durable and decided.
+        /// Completed once the results are stored and evaluated.
         done: oneshot::Sender<()>,
     },
-    /// Results that were stored before a start and are applied again.
+    /// Stored results to replay at startup.
     Replay(Vec<RegionResult>),
-    /// The last [`Self::Replay`] has come.
+    /// Follows the last [`Self::Replay`].
     Replayed,
     /// An agent's vote summary.
     Summary {
-        /// Whose.
         agent: AgentId,
-        /// What it says.
         entries: Vec<SummaryEntry>,
     },
     /// Agents were assigned, connected or lost.
@@ -53,63 +50,55 @@ pub(crate) enum ShardMessage {
     ManualCheck(MonitorId, Region, OutcomeKind),
     /// These agents were removed. They had no monitors.
     AgentsRemoved(Vec<AgentId>),
-    /// These regions are quarantined now, and no others.
+    /// The complete set of quarantined regions.
     Quarantined(Vec<Region>),
-    /// A monitor was created or changed; it is committed already.
+    /// A new or updated monitor was committed.
     Saved(Arc<Monitor>),
-    /// A monitor is being removed: what is open closes now.
+    /// A monitor is being removed, so its open incident must be resolved.
     Removed {
-        /// Which.
         monitor: MonitorId,
-        /// Answered when that is committed.
+        /// Completed after the commit.
         done: oneshot::Sender<()>,
     },
-    /// Somebody does something to an incident.
+    /// A manual action on an incident.
     OperatorAction(OperatorAction),
-    /// A step of a monitor's incident is due.
+    /// An escalation step of a monitor's incident is due.
     StepDue {
-        /// The monitor.
         monitor: MonitorId,
-        /// The step as it waits in the outbox.
+        /// The step's outbox entry.
         row: Box<Row>,
     },
     /// A notification of a monitor's incident was skipped or given up.
     Undelivered {
-        /// The monitor.
         monitor: MonitorId,
-        /// The settled notification.
+        /// The outbox entry, with its final outcome.
         row: Box<Row>,
     },
-    /// Somebody wants to see how monitors stand.
+    /// Requests the current state of monitors.
     Views {
-        /// Which; `None` for all.
+        /// `None` selects all.
         of: Option<Vec<MonitorId>>,
-        /// Gets them.
         reply: Reply<View>,
     },
     /// Requests the recent history of monitors.
     Histories {
-        /// The monitors.
         of: Vec<MonitorId>,
-        /// Receives the histories.
         reply: Reply<RecentHistory>,
     },
 }
 
-/// How an agent stands to a monitor now.
+/// An agent's new status for one monitor.
 #[derive(Clone, Debug)]
 pub(crate) struct AgentStatusChange {
-    /// The monitor.
     pub(crate) monitor: MonitorId,
-    /// The agent.
     pub(crate) agent: AgentId,
-    /// Where it votes.
+    /// The region in which the agent votes.
     pub(crate) region: Region,
-    /// How it stands now.
     pub(crate) status: AgentStatus,
 }
 
-/// How some monitors stand, or all. Every owner answers behind what it was told before.
+/// The current state of these monitors, or of all if `None`. Each owner replies after processing
+/// its earlier messages.
 pub(crate) async fn views(
     owners: &[mpsc::Sender<ShardMessage>],
     directory: &SharedDirectory,
@@ -142,13 +131,13 @@ async fn query<T>(
     for (number, owner) in owners.iter().enumerate() {
         let mine = |id: &&MonitorId| owner_of(**id, owners.len()) == number;
         let of = of.map(|ids| ids.iter().filter(mine).copied().collect());
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         send(owner, request(of, reply)).await?;
-        waiting.push(answer);
+        waiting.push(response);
     }
     let mut all = HashMap::new();
-    for answer in waiting {
-        all.extend(answer.await.map_err(|_| CommandError::stopping())?);
+    for response in waiting {
+        all.extend(response.await.map_err(|_| CommandError::stopping())?);
     }
     Ok(all)
 }

@@ -1,4 +1,4 @@
-//! Uptime on the whole engine: what incidents say, less what nobody observed.
+//! Uptime on the whole engine: derived from incidents, excluding unobserved time.
 
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::status_page::PublicStatus;

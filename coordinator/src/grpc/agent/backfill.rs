@@ -1,7 +1,7 @@
-//! Backfill: results that were not acked when a session broke. They are stored and acked, and
-//! make no votes: the vote summary has spoken for the present.
+//! Receives the results that were unacknowledged when a session broke. They are stored and
+//! acknowledged but do not vote, because the vote summary already gives the current state.
 //!
-//! One batch at a time, so that live results go first.
+//! Batches are processed one at a time, so that live results take priority.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(super) async fn serve(
 ) {
     if let Err(status) = fill(&service, &token, &mut inbound, &out).await {
         tracing::info!(region = %token.region, error = status.message(), "backfill ended");
-        // Where the agent has gone there is nobody to tell.
+        // Fails if the agent has disconnected.
         let _ = out.try_send(Err(status));
     }
 }
@@ -66,9 +66,9 @@ async fn fill(
         if !service.access.is_live(judge.agent, session) {
             return Err(over());
         }
-        let came = batch.first_seq;
-        if came != next_seq {
-            let text = format!("expected sequence number {next_seq}, received {came}");
+        let received = batch.first_seq;
+        if received != next_seq {
+            let text = format!("expected sequence number {next_seq}, received {received}");
             return Err(Status::invalid_argument(text));
         }
         let ack = store(service, &token.region, &judge, batch).await?;
@@ -80,7 +80,7 @@ async fn fill(
     }
 }
 
-/// By what the results are judged: that is the live session's to say.
+/// Fetches the result validator from the live session.
 async fn judge(
     service: &Service,
     token: &AgentTokenRecord,
@@ -90,24 +90,24 @@ async fn judge(
     if live.token != token.id || !service.access.is_live(live.agent, session) {
         return Err(over());
     }
-    let (ask, answer) = oneshot::channel();
-    live.judge.send(ask).await.map_err(|_| over())?;
-    answer.await.map_err(|_| over())
+    let (reply, response) = oneshot::channel();
+    live.judge.send(reply).await.map_err(|_| over())?;
+    response.await.map_err(|_| over())
 }
 
 async fn store(
     service: &Service,
     region: &Region,
-    judge: &Judge,
+    validator: &Judge,
     wire: v1::ResultBatch,
 ) -> Result<Ack, Status> {
     let now = service.access.clock().now();
-    let batch = batch_from_wire(wire, judge.agent, now);
+    let batch = batch_from_wire(wire, validator.agent, now);
     let batch = batch.map_err(|invalid| malformed(&invalid))?;
     let seq = batch.end_seq() - 1;
     let mut refused = Vec::new();
     let accepts = |monitor| service.access.is_checked_from(monitor, region);
-    let usable = judge.usable_for(accepts, batch, now, &mut refused);
+    let usable = validator.usable_for(accepts, batch, now, &mut refused);
     if !usable.is_empty() {
         let stored = service.access.backfill(region, usable).await;
         stored.map_err(error::status)?;

@@ -1,8 +1,8 @@
-//! One session's stream: the loop around [`CoordinatorEnd`].
+//! The event loop of one agent session, which drives [`CoordinatorEnd`].
 //!
-//! `select` chooses what happened, `apply` lets the machine decide and performs what follows.
-//! Batches are handed to the engine in their order, several may be on their way to the disk, and
-//! one ack covers all that have become durable meanwhile.
+//! `select` waits for the next event. `apply` passes it to the state machine and performs the
+//! effects. Batches are submitted to the engine in order, several can be in flight, and one
+//! acknowledgment covers all that have become durable.
 
 use std::future::ready;
 use std::ops::ControlFlow;
@@ -35,19 +35,19 @@ use crate::api::access::agent::{
 };
 use crate::grpc::error;
 
-/// Batches of one agent that may be on their way to the disk; more wait on the stream.
+/// Maximum number of unstored batches per agent. At the limit, the stream is not read.
 const BATCHES_ON_THEIR_WAY: usize = 64;
-/// How long a writer may be stuck before its agent counts as gone.
+/// How long a write may block before the agent counts as disconnected.
 const WRITE_WAIT: Duration = Duration::from_secs(10);
-/// How long results that came before a stop may take to be acked.
+/// How long shutdown waits to acknowledge the results already received.
 const DRAIN_WAIT: Duration = Duration::from_secs(2);
 
 type Outbound = mpsc::Sender<Result<v1::CoordinatorMessage, Status>>;
 type OnItsWay = Either<std::future::Ready<Stored>, BoxFuture<'static, Stored>>;
-/// The number of the last result of a batch that is durable.
+/// The sequence number of the last result of a stored batch.
 type Stored = Result<u64, CommandError>;
 
-/// Serves one session until it ends, and tells the agent why when it was not its own wish.
+/// Serves one session until it ends, and reports any error to the agent.
 pub(super) async fn serve(
     service: Arc<Service>,
     token: AgentTokenRecord,
@@ -67,7 +67,7 @@ pub(super) async fn serve(
     };
     if let Err(status) = served.await {
         tracing::info!(region = %token.region, error = status.message(), "agent session ended");
-        // Where the agent has gone there is nobody to tell.
+        // Fails if the agent has disconnected.
         let _ = out.try_send(Err(status));
     }
 }
@@ -78,8 +78,8 @@ async fn hello(
 ) -> Result<Hello, Status> {
     let wire = first(inbound, "Hello").await?;
     let now = service.access.clock().now();
-    let nobody_yet = AgentId::from_bytes([0; 16]);
-    match agent_message_from_wire(wire, nobody_yet, now) {
+    let placeholder_id = AgentId::from_bytes([0; 16]);
+    match agent_message_from_wire(wire, placeholder_id, now) {
         Ok(AgentMessage::Hello(hello)) => Ok(hello),
         Ok(_) => Err(Status::invalid_argument("the first message must be Hello")),
         Err(invalid) => Err(malformed(&invalid)),
@@ -102,11 +102,10 @@ struct Session {
     on_their_way: FuturesOrdered<OnItsWay>,
     snapshot: Option<BoxFuture<'static, Result<Snapshot, CommandError>>>,
     stop: CancellationToken,
-    /// Since when, by the monotonic clock, nothing new is taken.
+    /// The monotonic time since which no new input is accepted.
     draining: Option<Duration>,
 }
 
-/// What happened.
 enum Event {
     Message(Result<Option<v1::AgentMessage>, Status>),
     Engine(Option<ToAgent>),
@@ -154,7 +153,7 @@ impl Session {
             other => error::status(other),
         })?;
         service.access.forget_removed(&mut service.fences());
-        let (judge, judges) = mpsc::channel(1);
+        let (judge, validator_requests) = mpsc::channel(1);
         let live = Live {
             agent,
             token: token.id,
@@ -180,7 +179,7 @@ impl Session {
             inbound,
             out,
             from_engine,
-            judges,
+            judges: validator_requests,
             on_their_way: FuturesOrdered::new(),
             snapshot: None,
             stop: service.tasks.stop_token(),
@@ -206,19 +205,19 @@ impl Session {
     }
 
     async fn select(&mut self) -> Event {
-        let takes = self.draining.is_none();
-        let reads = takes && self.on_their_way.len() < BATCHES_ON_THEIR_WAY;
+        let is_accepting = self.draining.is_none();
+        let reads = is_accepting && self.on_their_way.len() < BATCHES_ON_THEIR_WAY;
         let wait = self.next_wake();
         tokio::select! {
-            // What the engine says comes first: after it let the session go, nothing that the
-            // agent said before counts any more.
+            // Engine messages come first: once the engine has closed the session, the agent's
+            // queued messages must be ignored.
             biased;
-            said = self.from_engine.recv(), if takes => Event::Engine(said),
+            said = self.from_engine.recv(), if is_accepting => Event::Engine(said),
             Some(stored) = self.on_their_way.next() => Event::Stored(stored),
             message = self.inbound.message(), if reads => Event::Message(message),
             fetched = fetched(&mut self.snapshot) => Event::Snapshot(fetched),
             Some(ask) = self.judges.recv() => Event::Judge(ask),
-            () = self.stop.cancelled(), if takes => Event::Stop,
+            () = self.stop.cancelled(), if is_accepting => Event::Stop,
             () = self.out.closed() => Event::Gone,
             () = tokio::time::sleep(wait) => Event::Time,
         }
@@ -255,7 +254,7 @@ impl Session {
             }
             Event::Message(Ok(None)) | Event::Gone => return Ok(ControlFlow::Break(())),
             Event::Message(Err(status)) => return Err(status),
-            Event::Engine(Some(said)) => self.said(said),
+            Event::Engine(Some(to_agent)) => self.said(to_agent),
             Event::Engine(None) => {
                 return Err(Status::aborted(
                     "this session was replaced by a newer one, or was too slow",
@@ -266,9 +265,9 @@ impl Session {
                 self.snapshot = None;
                 Input::Snapshot(snapshot.map_err(error::status)?)
             }
-            Event::Judge(ask) => {
-                // Whoever asked may have gone.
-                let _ = ask.send(self.end.judge().clone());
+            Event::Judge(request) => {
+                // The backfill may have ended.
+                let _ = request.send(self.end.judge().clone());
                 return Ok(ControlFlow::Continue(()));
             }
             Event::Stop => self.drain(),
@@ -281,17 +280,17 @@ impl Session {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn said(&mut self, said: ToAgent) -> Input {
-        match said {
+    fn said(&mut self, to_agent: ToAgent) -> Input {
+        match to_agent {
             ToAgent::Delta(delta) => Input::Delta(delta),
-            ToAgent::CheckNow(ask) => Input::CheckNow(ask),
+            ToAgent::CheckNow(request) => Input::CheckNow(request),
             ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
             ToAgent::Close(Leave::Drain) => self.drain(),
-            ToAgent::Close(why) => Input::Leave(why),
+            ToAgent::Close(cause) => Input::Leave(cause),
         }
     }
 
-    /// One ack for this batch and all behind it that are durable too.
+    /// Coalesces the acknowledgment of this batch with those of later stored batches.
     fn durable(&mut self, stored: Stored) -> Result<Input, Status> {
         let mut seq = stored.map_err(error::status)?;
         while let Some(Some(next)) = self.on_their_way.next().now_or_never() {
@@ -318,12 +317,12 @@ impl Session {
             match effect {
                 Effect::Send(message) => send(&self.out, &message).await?,
                 Effect::Results { results, seq } => {
-                    let handed_over = hand_over(&self.service, &self.region, results, seq).await?;
-                    self.on_their_way.push_back(handed_over);
+                    let pending = hand_over(&self.service, &self.region, results, seq).await?;
+                    self.on_their_way.push_back(pending);
                 }
                 Effect::Summary(entries) => {
-                    let heard = access.summary(self.agent, entries).await;
-                    heard.map_err(error::status)?;
+                    let submitted = access.summary(self.agent, entries).await;
+                    submitted.map_err(error::status)?;
                 }
                 Effect::Rejected(rejects) => access.agent_said(self.agent, None, Some(rejects)),
                 Effect::Health(health) => access.agent_said(self.agent, Some(health), None),
@@ -343,14 +342,14 @@ impl Session {
                 Effect::ClockOff(None) => {
                     tracing::info!(agent = %self.agent, "agent clock is back in sync");
                 }
-                Effect::Close(why) => return closed(why),
+                Effect::Close(cause) => return closed(cause),
             }
         }
         Ok(ControlFlow::Continue(()))
     }
 }
 
-/// The engine takes the results now and says later when they are durable.
+/// Submits results to the engine. The returned future completes when they are durable.
 async fn hand_over(
     service: &Service,
     region: &Region,
@@ -360,9 +359,9 @@ async fn hand_over(
     if results.is_empty() {
         return Ok(Either::Left(ready(Ok(seq))));
     }
-    let handed_over = service.access.results(region, results).await;
-    let handed_over = handed_over.map_err(error::status)?;
-    let durable = async move { handed_over.durable().await.map(|()| seq) };
+    let pending = service.access.results(region, results).await;
+    let pending = pending.map_err(error::status)?;
+    let durable = async move { pending.durable().await.map(|()| seq) };
     Ok(Either::Right(durable.boxed()))
 }
 
@@ -378,7 +377,7 @@ async fn send(out: &Outbound, message: &CoordinatorMessage) -> Result<(), Status
     }
 }
 
-/// The snapshot that is being fetched; without one, never.
+/// Waits for the snapshot that is being fetched, or forever if there is none.
 async fn fetched(
     snapshot: &mut Option<BoxFuture<'static, Result<Snapshot, CommandError>>>,
 ) -> Result<Snapshot, CommandError> {
@@ -388,13 +387,13 @@ async fn fetched(
     }
 }
 
-fn closed(why: Closed) -> Result<ControlFlow<()>, Status> {
-    match why {
-        // GoAway has said why.
+fn closed(cause: Closed) -> Result<ControlFlow<()>, Status> {
+    match cause {
+        // `GoAway` has already given the reason.
         Closed::Left(_) => Ok(ControlFlow::Break(())),
-        Closed::Silent => Err(Status::deadline_exceeded(why.to_string())),
+        Closed::Silent => Err(Status::deadline_exceeded(cause.to_string())),
         Closed::OutOfOrder { .. } | Closed::BeyondCredits | Closed::SecondHello => {
-            Err(Status::invalid_argument(why.to_string()))
+            Err(Status::invalid_argument(cause.to_string()))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The agents' service of a whole engine, and agents that tests steer message by message.
+//! The agent service on a complete engine, with agents that tests script message by message.
 
 use std::net::SocketAddr;
 

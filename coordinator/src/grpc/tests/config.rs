@@ -1,4 +1,4 @@
-//! The configuration as a whole.
+//! Applying and exporting declarative configuration.
 
 use tokio_stream::StreamExt;
 use tonic::Code;

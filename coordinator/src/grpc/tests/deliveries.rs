@@ -1,4 +1,4 @@
-//! What was tried for a channel, and sending it again.
+//! Listing and resending a channel's deliveries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Heartbeats: saved, shown, refused; their URLs and pings.
+//! The heartbeat API: CRUD, validation, ping URLs and pings.
 
 use std::time::Duration;
 

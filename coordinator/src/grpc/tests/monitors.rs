@@ -1,4 +1,4 @@
-//! Monitors: saved, shown, refused, checked.
+//! The monitor API: CRUD, validation and on-demand checks.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Status pages: what they show, who may change them, and their posts.
+//! The status page API: entries, permissions and posts.
 
 use tonic::{Code, Status};
 use tonic_types::StatusExt;

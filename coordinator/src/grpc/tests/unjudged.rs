@@ -1,4 +1,4 @@
-//! Monitors that lack a verdict: who is blamed, and who is told.
+//! System incidents for monitors that cannot be evaluated: their cause and notifications.
 
 use std::sync::Arc;
 use std::time::Duration;

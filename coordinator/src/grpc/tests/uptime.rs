@@ -1,4 +1,4 @@
-//! Reports of uptime: who is in them, and which spans are refused.
+//! Uptime reports: monitor selection and validation of the period.
 
 use std::time::Duration;
 

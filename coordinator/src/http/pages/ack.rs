@@ -1,5 +1,5 @@
-//! The page behind a message's link. Mail scanners open links and may run scripts, so only a button
-//! that somebody presses acknowledges.
+//! The page of a notification's acknowledgment link. Email scanners open links and may run scripts,
+//! so only pressing the button acknowledges the incident.
 
 use askama::Template;
 use axum::extract::{Path, State};
@@ -48,7 +48,7 @@ pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) 
 }
 
 pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
-    // ntfy's web app presses from its own origin, and reports a failure unless it sees the answer.
+    // ntfy's web app posts cross-origin, and reports a failure unless it can read the response.
     let readable = [(ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
     let page = acknowledge(&pages, &token).await;
     (readable, page.unwrap_or_else(invalid_link)).into_response()

@@ -1,4 +1,4 @@
-//! Styles and scripts, compiled in.
+//! Serves the stylesheets and scripts that are embedded in the binary.
 
 use std::sync::LazyLock;
 
@@ -75,7 +75,7 @@ pub(super) async fn serve(Path(name): Path<String>, headers: HeaderMap) -> Respo
     let known = headers
         .get(IF_NONE_MATCH)
         .is_some_and(|tag| *tag == asset.tag);
-    // Asked for again each time, and sent when it changed: an upgrade shows at once.
+    // Always revalidate, so that an upgrade takes effect immediately.
     let caching = [(CACHE_CONTROL, "no-cache"), (ETAG, asset.tag.as_str())];
     if known {
         return (StatusCode::NOT_MODIFIED, caching).into_response();

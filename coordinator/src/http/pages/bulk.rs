@@ -101,8 +101,8 @@ struct Batch {
 
 impl Batch {
     /// Reads the selection. The batch is empty if the selection has problems.
-    fn selected(ctx: &Editor, action: Action, given: &Given) -> (Self, Problems) {
-        let mut references = given.lines("monitor");
+    fn selected(ctx: &Editor, action: Action, values: &Given) -> (Self, Problems) {
+        let mut references = values.lines("monitor");
         let problems = check_selection(references.len());
         if !problems.is_empty() {
             references.clear();
@@ -131,16 +131,16 @@ impl Batch {
     }
 
     /// Applies the action. Fails without changing anything if the form is invalid.
-    async fn apply(&mut self, ctx: &Editor, given: &Given) -> api::Result<()> {
+    async fn apply(&mut self, ctx: &Editor, values: &Given) -> api::Result<()> {
         // A silence without monitors would match all of them.
         let Some(first) = self.pending.first().cloned() else {
             return Ok(());
         };
         let change = match self.action {
-            Action::Silence => return self.silence(ctx, given).await,
+            Action::Silence => return self.silence(ctx, values).await,
             Action::Pause => Change::Pause,
             Action::Resume => Change::Resume,
-            Action::Label => Change::Label(LabelEdit::read(ctx, given, first.id).await?),
+            Action::Label => Change::Label(LabelEdit::read(ctx, values, first.id).await?),
             Action::Delete => Change::Delete,
         };
         let started = ctx.now();
@@ -172,9 +172,9 @@ impl Batch {
     }
 
     /// Creates one silence for all monitors.
-    async fn silence(&mut self, ctx: &Editor, given: &Given) -> api::Result<()> {
+    async fn silence(&mut self, ctx: &Editor, values: &Given) -> api::Result<()> {
         let mut problems = Problems::none();
-        let text = given.one("for").trim();
+        let text = values.one("for").trim();
         let span = duration::parse(text);
         match &span {
             Ok(span) if !span.is_zero() => {}
@@ -187,7 +187,7 @@ impl Batch {
         }
         let monitors = self.pending.iter().map(|it| it.id.to_string()).collect();
         let request = request!(CreateSilenceRequest {
-            reason: given.one("reason").to_owned(),
+            reason: values.one("reason").to_owned(),
             r#match: Some(request!(SilenceMatch { monitors })),
             duration: span.ok().map(convert::duration)
         });
@@ -198,7 +198,7 @@ impl Batch {
     }
 }
 
-/// What is done to each monitor.
+/// The change to apply to each monitor.
 enum Change {
     Pause,
     Resume,
@@ -251,7 +251,7 @@ struct BulkPage {
 }
 
 impl BulkPage {
-    fn new(pages: &Pages, ctx: &Editor, batch: Batch, given: Given, problems: Problems) -> Self {
+    fn new(pages: &Pages, ctx: &Editor, batch: Batch, values: Given, problems: Problems) -> Self {
         let title = match batch.pending.len() {
             0 => format!("{} monitors", batch.action.imperative()),
             count => format!(
@@ -282,10 +282,10 @@ impl BulkPage {
         };
         Self {
             frame: Frame::new(pages, ctx, "overview", &title),
-            query: OverviewQuery::parse(given.one("view")),
+            query: OverviewQuery::parse(values.one("view")),
             notice: batch.outcome.notice(batch.action),
             batch,
-            given,
+            given: values,
             problems,
             consequences,
         }
@@ -330,16 +330,16 @@ pub(super) async fn form(
     wanted: Wanted,
     Query(sent): Query<Vec<(String, String)>>,
 ) -> Response {
-    let given = Given::sent(sent);
-    let action = Action::parse(given.one("do")).filter(|action| action.has_form());
+    let values = Given::sent(sent);
+    let action = Action::parse(values.one("do")).filter(|action| action.has_form());
     if let (Some(action), Ok(ctx)) = (action, Editor::try_from(&viewer)) {
-        let (batch, problems) = Batch::selected(&ctx, action, &given);
+        let (batch, problems) = Batch::selected(&ctx, action, &values);
         if !batch.pending.is_empty() || !problems.is_empty() {
-            return open(&pages, &ctx, &wanted, batch, given, problems);
+            return open(&pages, &ctx, &wanted, batch, values, problems);
         }
     }
     // Such as after going back to the confirmation for monitors that are now deleted.
-    see_other(&OverviewQuery::parse(given.one("view")).link("/"))
+    see_other(&OverviewQuery::parse(values.one("view")).link("/"))
 }
 
 fn open(
@@ -347,11 +347,11 @@ fn open(
     ctx: &Editor,
     wanted: &Wanted,
     batch: Batch,
-    mut given: Given,
+    mut values: Given,
     problems: Problems,
 ) -> Response {
-    given.set("for", super::silences::DEFAULT_DURATION);
-    BulkPage::new(pages, ctx, batch, given, problems).respond(wanted, StatusCode::OK)
+    values.set("for", super::silences::DEFAULT_DURATION);
+    BulkPage::new(pages, ctx, batch, values, problems).respond(wanted, StatusCode::OK)
 }
 
 /// Applies an action. One that needs confirmation shows its form first.
@@ -361,24 +361,24 @@ pub(super) async fn submit(
     wanted: Wanted,
     Form(sent): Sent,
 ) -> PageResult {
-    let given = Given::sent(sent);
-    let Some(action) = Action::parse(given.one("do")) else {
+    let values = Given::sent(sent);
+    let Some(action) = Action::parse(values.one("do")) else {
         return Ok(unknown("action"));
     };
-    let (mut batch, mut problems) = Batch::selected(&ctx, action, &given);
+    let (mut batch, mut problems) = Batch::selected(&ctx, action, &values);
 
-    let opens_form = action.has_form() && given.one("sure") != "yes" && !batch.pending.is_empty();
+    let opens_form = action.has_form() && values.one("sure") != "yes" && !batch.pending.is_empty();
     if opens_form {
-        return Ok(open(&pages, &ctx, &wanted, batch, given, problems));
+        return Ok(open(&pages, &ctx, &wanted, batch, values, problems));
     }
-    if let Err(error) = batch.apply(&ctx, &given).await {
+    if let Err(error) = batch.apply(&ctx, &values).await {
         problems = of_fields(error)?;
     }
     if problems.is_empty() && batch.failures.is_empty() {
-        let query = OverviewQuery::parse(given.one("view"));
+        let query = OverviewQuery::parse(values.one("view"));
         return Ok(see_other(&batch.outcome.link(action, &query)));
     }
-    let page = BulkPage::new(&pages, &ctx, batch, given, problems);
+    let page = BulkPage::new(&pages, &ctx, batch, values, problems);
     Ok(page.respond(&wanted, StatusCode::UNPROCESSABLE_ENTITY))
 }
 

@@ -1,4 +1,4 @@
-//! Channels: where messages go.
+//! The dashboard's list of notification channels.
 
 use std::fmt::Display;
 
@@ -15,7 +15,7 @@ use crate::api::{Resources, Viewer};
 pub(super) mod form;
 pub(super) mod one;
 
-/// Where they are listed.
+/// The path of the channel list.
 const LIST: &str = "/alerts/channels";
 
 /// A channel in a list, and on its own page.
@@ -25,7 +25,7 @@ struct Row {
     kind: &'static str,
     target: String,
     fallback: Option<String>,
-    /// Why it is switched off.
+    /// The reason that the channel is disabled, if it is.
     disabled: Option<String>,
     /// The open incident, if deliveries are failing.
     failing: Option<SystemIncident>,
@@ -57,7 +57,6 @@ struct ChannelsPage {
     rows: Vec<Row>,
 }
 
-/// The list.
 pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let incidents = SystemIncidents::open(&ctx);
@@ -82,7 +81,7 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
     wanted.answer(&page.frame, &page, &page.as_main())
 }
 
-/// The address of a channel's page.
+/// The path of a channel's page.
 fn path(id: impl Display) -> String {
     format!("{LIST}/{id}")
 }

@@ -1,5 +1,5 @@
-//! Run now: a check in every region of a monitor, each answer shown as it comes. It is answered,
-//! not stored, and makes no votes.
+//! "Run now": checks a monitor in every region and streams the results. They are not stored and do
+//! not count as votes.
 
 use std::convert::Infallible;
 
@@ -21,7 +21,7 @@ use super::{Frame, PageResult, Pages, Wanted, failed};
 use crate::api::{self, CheckRow, Editor, Viewer};
 use crate::http::UNBUFFERED;
 
-/// Stands in the page where the rows come.
+/// The placeholder that the streamed rows replace.
 pub(super) const ROWS: &str = "<!-- rows -->";
 
 #[derive(Template)]
@@ -40,19 +40,20 @@ struct RunRow {
     agent: String,
     outcome: &'static str,
     reason: String,
-    /// The JSON assertion that would not mind the white space that a keyword failed by.
+    /// A JSON assertion to replace a keyword that failed only because of white space.
     suggested: Option<String>,
-    /// The same as a button of the form that is tried.
+    /// The suggested assertion, if it is offered as a button in the form.
     instead: Option<String>,
-    /// What would help, where it is no button.
+    /// A hint that is shown as text instead of a button.
     hint: Option<String>,
-    /// Whether it stands beside a form.
+    /// Whether the row is shown next to a form.
     is_form: bool,
     timing: Option<Timing>,
     facts: Vec<(&'static str, String)>,
 }
 
-/// Asks, and streams what comes: rows alone for the page's script, or a page around them.
+/// Requests the checks and streams the results: only the rows for the page's script, otherwise a
+/// full page.
 pub(super) async fn run(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -81,8 +82,8 @@ pub(super) async fn run(
     Ok(streamed(page, rows, &ctx, false))
 }
 
-/// Answers with a page in which each region's answer comes where [`ROWS`] stands. A form that is tried takes what
-/// they suggest.
+/// Streams `page` with each region's result in place of [`ROWS`]. With `is_form`, the rows offer
+/// suggestions for the form.
 pub(super) fn streamed(
     page: &str,
     rows: BoxStream<'static, CheckRow>,
@@ -96,10 +97,10 @@ pub(super) fn streamed(
         let mut shown = RunRow::of(&row, &ctx);
         if is_form {
             shown.suggest(suggests);
-            // All regions see the same: one button is enough.
+            // All regions suggest the same assertion, so one button is enough.
             suggests &= shown.instead.is_none();
         }
-        // A row that cannot be written is a row less.
+        // Omit a row that fails to render.
         shown.render().unwrap_or_default()
     });
     let texts = stream::iter([head.to_owned()])
@@ -122,22 +123,22 @@ impl RunRow {
             Err(why) => ("inconclusive", why.to_string()),
         };
         let result = row.result.as_ref().ok();
-        let seen = result.and_then(|result| result.observation.as_deref());
+        let observation = result.and_then(|result| result.observation.as_deref());
         Self {
             region,
             agent: agent.unwrap_or_default(),
             outcome,
             reason,
-            suggested: seen.and_then(|seen| white_space::suggested(&seen.hint)),
+            suggested: observation.and_then(|observation| white_space::suggested(&observation.hint)),
             instead: None,
             hint: None,
             is_form: false,
             timing: result.map(|result| Timing::of(result, result.took)),
-            facts: seen.map(facts).unwrap_or_default(),
+            facts: observation.map(facts).unwrap_or_default(),
         }
     }
 
-    /// Beside a form the hint comes first: as a button, where it is one that the form can take.
+    /// Moves the hint out of the details to show it first, as a button if the form can apply it.
     fn suggest(&mut self, as_button: bool) {
         self.is_form = true;
         let at = self.facts.iter().position(|(name, _)| *name == HINT);

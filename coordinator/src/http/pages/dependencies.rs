@@ -10,7 +10,7 @@ use super::incident::subject_path;
 use crate::api::dependency::{affected, down_ancestors, is_down};
 use crate::api::{self, Viewer, alphabetical};
 
-/// Most links in one list.
+/// The maximum number of links in one list.
 const LINKS_MAX: usize = 20;
 
 /// Links to monitors and heartbeats. Those that are down come first.
@@ -70,7 +70,7 @@ impl Dependencies {
     }
 }
 
-/// The outages above an incident, and the dependents that fail below it.
+/// An incident's failing ancestors and dependents.
 #[derive(Default)]
 pub(super) struct RelatedOutages {
     pub(super) ancestors: Vec<v1::AncestorIncident>,

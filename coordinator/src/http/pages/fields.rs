@@ -1,8 +1,8 @@
-//! The fields of forms, made of the tables of keys: what was sent becomes a message of the public API, and a
-//! message the texts of the fields.
+//! Generates form fields from the key tables, and converts between form values and API messages.
 //!
-//! A [`Layout`] says how the usual keys look, and in which order they come. A key that it does not name has its field
-//! under *Advanced*: a new one appears by itself. A form says everything: an empty field is the default, never "as it was".
+//! A [`Layout`] sets the appearance and order of the common keys. Other keys appear under
+//! *Advanced* automatically. A form describes the whole object: an empty field means the default,
+//! never "unchanged".
 
 use std::collections::BTreeSet;
 
@@ -33,39 +33,39 @@ pub(super) use given::{Given, Sent};
 pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, NOTIFY, Values, look};
 use password::PasswordInput;
 
-/// The group of the keys that a layout does not name.
+/// The group for keys that a layout does not list.
 const MORE: &str = "Advanced";
-/// Rows for steps that are there to be filled in.
+/// The number of empty rows for new escalation steps.
 const SPARE_STEPS: usize = 2;
-/// Names that are offered below a list of them.
+/// The maximum number of names suggested below a list.
 const OFFERED_MAX: usize = 200;
 
-/// The form of an object with this table of keys, of one kind where it has kinds.
+/// The form for one key table and, if the table has several types, for one of them.
 pub(super) struct Form<M: 'static> {
     pub(super) table: &'static Table<M>,
-    /// Empty where there are none.
+    /// Empty if the table has no types.
     pub(super) kind: &'static str,
     pub(super) layout: &'static Layout,
 }
 
-/// A key, by the path that problems name.
+/// A key and its path, as used in validation errors.
 struct Leaf<M: 'static> {
     path: String,
     key: &'static Key<M>,
 }
 
-/// What there is to choose from.
+/// The options for selection fields.
 #[derive(Default)]
 pub(super) struct Lists {
     notify_hint: String,
-    /// By id, with their names.
+    /// Pairs of ID and name.
     channels: Vec<(String, String)>,
     regions: Vec<(String, String)>,
     /// Names of monitors and heartbeats, for forms that offer them.
     watched: Vec<String>,
 }
 
-/// What saving would change of what somebody else saved meanwhile.
+/// A concurrently edited field that saving would overwrite.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Over {
     pub(super) field: String,
@@ -78,7 +78,7 @@ pub(super) struct Over {
 #[template(path = "pages/fields.html")]
 pub(super) struct Fields {
     groups: Vec<ShownGroup>,
-    /// What is wrong and belongs to no field.
+    /// Errors that belong to no field.
     pub(super) others: Vec<String>,
 }
 
@@ -91,18 +91,18 @@ struct ShownGroup {
 #[derive(Template)]
 #[template(path = "pages/field.html")]
 struct Field {
-    /// What browsers send it as: the path of its key.
+    /// The `name` attribute, which is the key's path.
     name: String,
     id: String,
     label: String,
     hint: String,
     like: String,
     wrong: String,
-    /// Whether the cursor begins here.
+    /// Whether the field has `autofocus`.
     begins: bool,
-    /// The field that a script makes its text of.
+    /// The ID of the field from which a script derives this field's value.
     made_of: String,
-    /// Whether it needs the whole width.
+    /// Whether the field spans the full width.
     wide: bool,
     /// The case for which it is shown, if any.
     case: &'static str,
@@ -111,44 +111,45 @@ struct Field {
     input: Input,
 }
 
-/// Both are made of templates, which escape what users wrote.
+/// Both are rendered by templates, which escape user input.
 impl HtmlSafe for Fields {}
 impl HtmlSafe for Field {}
 
 enum Input {
-    /// A text, with suggestions.
+    /// A single-line input with suggestions.
     Line(String, Vec<String>),
-    /// A text as it is, line ends and all.
+    /// A text area whose line breaks are part of the value.
     Area(String),
-    /// One text in a line, and those that have several lines themselves.
+    /// A list with one entry per line, and separately its multiline entries.
     Lines(String, Vec<String>),
-    /// One entry in a line, with names that can be added.
+    /// A list with one entry per line, and suggested names.
     Names(String, Offered),
-    /// A picture as a `data:` URL, for which a script shows a file picker.
+    /// An image as a `data:` URL, for which a script shows a file picker.
     Image(String),
-    /// A text, beside which a script shows a colour picker.
+    /// A text input to which a script adds a color picker.
     Colour(String),
     Password(PasswordInput),
     One(Vec<Choice>),
     Several(Vec<Choice>),
     Cases(Vec<Choice>),
     Truth(bool),
-    /// After how long, and whom; with what there is to choose from.
+    /// The delay and channels of each escalation step, and the available channel names.
     Steps(Vec<(String, String)>, Vec<String>),
 }
 
 /// Names that can be added to a list.
 struct Offered {
-    /// Each with whether it is on the list: then a script offers it once it is not.
+    /// Each name and whether it is already listed. A script suggests a listed name once it is
+    /// removed.
     names: Vec<(String, bool)>,
-    /// How many more there are.
+    /// The number of omitted names.
     more: usize,
 }
 
 impl Offered {
-    /// How many are not on the list.
+    /// The number of names that are not on the list.
     fn others(&self) -> usize {
-        self.names.iter().filter(|(_, is_on_it)| !is_on_it).count()
+        self.names.iter().filter(|(_, is_listed)| !is_listed).count()
     }
 }
 
@@ -205,7 +206,7 @@ impl Fields {
         fields.any(|field| !field.wrong.is_empty())
     }
 
-    /// Puts the cursor into the first field.
+    /// Focuses the first field.
     pub(super) fn begin(&mut self) {
         let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);
         if let Some(first) = fields.next() {
@@ -214,7 +215,7 @@ impl Fields {
     }
 }
 
-/// Who is notified apart from the channels that are selected under [`NOTIFY`].
+/// Describes which channels are notified in addition to those selected under [`NOTIFY`].
 fn notify_hint(directory: &Resources) -> String {
     let routed: BTreeSet<_> = directory.routes().values().flat_map(|it| &it.to).collect();
     let names = routed
@@ -258,7 +259,7 @@ impl Lists {
         self
     }
 
-    /// A text with the names of channels in place of their ids.
+    /// Replaces the channel IDs in `text` with names.
     fn named(&self, text: &str) -> String {
         let channels = self.channels.iter();
         channels.fold(text.to_owned(), |text, (id, name)| text.replace(id, name))
@@ -274,17 +275,17 @@ pub(super) fn watched_names(directory: &Resources) -> impl Iterator<Item = Strin
 
 impl<M: Default + 'static> Form<M> {
     fn leaves(&self) -> Vec<Leaf<M>> {
-        fn below<M>(table: &'static Table<M>, kind: &str, within: &str, leaves: &mut Vec<Leaf<M>>) {
+        fn below<M>(table: &'static Table<M>, kind: &str, prefix: &str, leaves: &mut Vec<Leaf<M>>) {
             for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
                 match &key.value {
-                    // Only files have it: no problem names it.
-                    ValueType::Map(inner) => below(inner, kind, within, leaves),
+                    // This nesting exists only in files, so error paths omit it.
+                    ValueType::Map(inner) => below(inner, kind, prefix, leaves),
                     ValueType::Kind(inner, _) if key.name == kind => {
                         below(inner, kind, &format!("{kind}."), leaves);
                     }
                     ValueType::Kind(..) => {}
                     _ => leaves.push(Leaf {
-                        path: format!("{within}{}", key.name),
+                        path: format!("{prefix}{}", key.name),
                         key,
                     }),
                 }
@@ -295,27 +296,27 @@ impl<M: Default + 'static> Form<M> {
         leaves
     }
 
-    /// The form filled with what a message says. A value that is the default leaves its field empty.
+    /// The form values for `message`. Fields with their default value stay empty.
     pub(super) fn filled(&self, name: &str, message: &M, lists: &Lists) -> Given {
-        let mut given = Given::default();
-        given.set("name", name);
+        let mut values = Given::default();
+        values.set("name", name);
         for leaf in self.leaves() {
-            let way = Way::of(leaf.key, self.layout.look(&leaf.path));
+            let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
             let texts = said(leaf.key, message);
-            let texts = match way {
+            let texts = match widget {
                 Way::Steps => texts.iter().map(|text| lists.named(text)).collect(),
                 _ => texts,
             };
-            given.fill(&leaf.path, way, texts);
+            values.fill(&leaf.path, widget, texts);
         }
-        given
+        values
     }
 
-    /// The message that a form makes. What cannot be read is noted at its field, and left out.
+    /// Parses the form into a message. Invalid values are added to `problems` and omitted.
     ///
-    /// Browsers write all line ends of a text alike: one that differs from a text of `stored` in nothing else
-    /// is that text.
-    pub(super) fn read(&self, given: &Given, stored: Option<&M>, problems: &mut Problems) -> M {
+    /// Browsers normalize line endings, so a value that differs from `stored` only in those keeps
+    /// the stored text.
+    pub(super) fn read(&self, values: &Given, stored: Option<&M>, problems: &mut Problems) -> M {
         let mut message = M::default();
         for key in self.table.keys {
             if let ValueType::Kind(_, case) = &key.value
@@ -329,13 +330,13 @@ impl<M: Default + 'static> Form<M> {
             // An untouched field keeps its stored value. An empty one leaves its key unset.
             if let Some((stored, filled)) = &filled
                 && !said::<M>(leaf.key, stored).is_empty()
-                && self.is_field_untouched(&leaf, given, filled)
+                && self.is_field_untouched(&leaf, values, filled)
                 && untouched::copy_stored(leaf.key, stored, &mut message)
             {
                 continue;
             }
-            let way = Way::of(leaf.key, self.layout.look(&leaf.path));
-            let mut texts = given.texts(&leaf.path, way, leaf.key);
+            let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
+            let mut texts = values.texts(&leaf.path, widget, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));
             for text in &mut texts {
                 let mut kept = kept.iter().flatten();
@@ -343,19 +344,19 @@ impl<M: Default + 'static> Form<M> {
                     text.clone_from(kept);
                 }
             }
-            for wrong in leaf.key.read(&texts, &mut message) {
-                let remedy = match way {
+            for error in leaf.key.read(&texts, &mut message) {
+                let remedy = match widget {
                     Way::Steps => "enter a delay such as 15m and the channels to notify",
-                    _ => wrong.remedy,
+                    _ => error.remedy,
                 };
-                problems.add(&leaf.path, wrong.message, remedy);
+                problems.add(&leaf.path, error.message, remedy);
             }
         }
         message
     }
 
-    /// The fields as they are shown, each with what is wrong with it.
-    pub(super) fn fields(&self, given: &Given, lists: &Lists, problems: &Problems) -> Fields {
+    /// Builds the fields for display, each with its errors.
+    pub(super) fn fields(&self, values: &Given, lists: &Lists, problems: &Problems) -> Fields {
         let mut leaves = self.leaves();
         let mut groups: Vec<(&'static str, Vec<Leaf<M>>)> = Vec::new();
         for group in self.layout.groups {
@@ -382,26 +383,26 @@ impl<M: Default + 'static> Form<M> {
             .iter()
             .flat_map(|(_, leaves)| leaves.iter().map(|leaf| &leaf.path))
             .collect();
-        let of_none = |one: &&Problem| !paths.iter().any(|path| is_about(one, path));
-        let apart = problems.as_slice().iter().filter(of_none);
-        let apart = apart.map(with_its_field).collect();
-        let first_wrong = paths
+        let has_no_field = |one: &&Problem| !paths.iter().any(|path| is_about(one, path));
+        let general_errors = problems.as_slice().iter().filter(has_no_field);
+        let general_errors = general_errors.map(with_its_field).collect();
+        let first_invalid = paths
             .iter()
             .find(|path| problems.as_slice().iter().any(|one| is_about(one, path)));
-        let first = paths.first().filter(|_| given.is_blank());
-        let begins_at = first_wrong
+        let first = paths.first().filter(|_| values.is_blank());
+        let focused_path = first_invalid
             .or(first)
             .map_or_else(String::new, |path| (*path).clone());
         let shown = groups.iter().map(|(title, leaves)| {
             let field = |leaf: &Leaf<M>| Field {
-                begins: leaf.path == begins_at,
-                ..self.field(leaf, given, lists, problems)
+                begins: leaf.path == focused_path,
+                ..self.field(leaf, values, lists, problems)
             };
             let fields: Vec<Field> = leaves.iter().map(field).collect();
             ShownGroup {
                 title,
                 open: fields.iter().any(|one| !one.wrong.is_empty())
-                    || leaves.iter().any(|leaf| self.is_set(leaf, given, lists)),
+                    || leaves.iter().any(|leaf| self.is_set(leaf, values, lists)),
                 fields,
             }
         });
@@ -409,32 +410,32 @@ impl<M: Default + 'static> Form<M> {
         if let (Some((at, look)), Some(first)) = (self.layout.selector(), groups.first_mut()) {
             first
                 .fields
-                .insert(at.min(first.fields.len()), cases::selector(look, given));
+                .insert(at.min(first.fields.len()), cases::selector(look, values));
         }
         Fields {
             groups,
-            others: apart,
+            others: general_errors,
         }
     }
 
-    /// Whether a field says something else than the default.
-    fn is_set(&self, leaf: &Leaf<M>, given: &Given, lists: &Lists) -> bool {
-        let way = Way::of(leaf.key, self.layout.look(&leaf.path));
-        let texts = given.texts(&leaf.path, way, leaf.key);
+    /// Whether a field differs from its default.
+    fn is_set(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists) -> bool {
+        let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
+        let texts = values.texts(&leaf.path, widget, leaf.key);
         let all_regions =
             matches!(leaf.key.value, ValueType::Regions(_)) && texts.len() == lists.regions.len();
         let default = (leaf.key.default)(&M::default());
         !texts.is_empty() && texts != [default] && !all_regions
     }
 
-    fn field(&self, leaf: &Leaf<M>, given: &Given, lists: &Lists, problems: &Problems) -> Field {
+    fn field(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists, problems: &Problems) -> Field {
         let look = self.layout.look(&leaf.path);
         let own = problems.as_slice().iter();
         let own = own.filter(|one| is_about(one, &leaf.path));
-        let wrong = own.map(in_words).collect::<Vec<_>>().join("\n");
+        let error = own.map(in_words).collect::<Vec<_>>().join("\n");
         let default = (leaf.key.default)(&M::default());
         let like = look.map_or("", |look| look.like);
-        let input = self.input(leaf, given, lists);
+        let input = self.input(leaf, values, lists);
         Field {
             id: leaf.path.replace('.', "-"),
             label: look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned()),
@@ -447,7 +448,7 @@ impl<M: Default + 'static> Form<M> {
                 })
                 .to_owned(),
             like: if like.is_empty() { default } else { like }.to_owned(),
-            wrong,
+            wrong: error,
             begins: false,
             made_of: look.map_or("", |look| look.made_of).replace('.', "-"),
             wide: match &input {
@@ -458,63 +459,63 @@ impl<M: Default + 'static> Form<M> {
             case: look.map_or("", |look| look.case),
             // Only while the field is hidden: in a visible one, an empty value means UTC.
             local_zone: look.is_some_and(|look| {
-                look.values == Values::TimeZones && cases::is_hidden(self.layout, look, given)
+                look.values == Values::TimeZones && cases::is_hidden(self.layout, look, values)
             }),
             input,
             name: leaf.path.clone(),
         }
     }
 
-    fn input(&self, leaf: &Leaf<M>, given: &Given, lists: &Lists) -> Input {
+    fn input(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists) -> Input {
         let look = self.layout.look(&leaf.path);
         let path = &leaf.path;
-        let line = || given.one(path).to_owned();
-        let values = look.map_or(Values::OfKey, |look| look.values);
+        let line = || values.one(path).to_owned();
+        let value_source = look.map_or(Values::OfKey, |look| look.values);
         match Way::of(leaf.key, look) {
             Way::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
-            Way::Line if values == Values::Colour => Input::Colour(line()),
-            Way::Line if values == Values::Password => {
-                Input::Password(PasswordInput::of(given, path))
+            Way::Line if value_source == Values::Colour => Input::Colour(line()),
+            Way::Line if value_source == Values::Password => {
+                Input::Password(PasswordInput::of(values, path))
             }
-            Way::Line => Input::Line(line(), suggestions(values)),
+            Way::Line => Input::Line(line(), suggestions(value_source)),
             Way::Area => Input::Area(line()),
-            Way::Lines if values == Values::Watched => {
-                let mut offered = offered_names(&given.lines(path), &lists.watched);
+            Way::Lines if value_source == Values::Watched => {
+                let mut offered = offered_names(&values.lines(path), &lists.watched);
                 if path == dependency::FIELD {
-                    offered.names.retain(|(name, _)| name != given.one("name"));
+                    offered.names.retain(|(name, _)| name != values.one("name"));
                 }
                 Input::Names(line(), offered)
             }
-            Way::Lines => Input::Lines(line(), given.all(&given::whole(path)).to_vec()),
+            Way::Lines => Input::Lines(line(), values.all(&given::whole(path)).to_vec()),
             Way::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
             Way::Steps => {
                 let names = lists.channels.iter().map(|(_, name)| name.clone());
-                let mut steps = given.steps(path);
+                let mut steps = values.steps(path);
                 steps.resize(steps.len() + SPARE_STEPS, Default::default());
                 Input::Steps(steps, names.collect())
             }
             Way::One => {
-                let chosen = match given.one(path) {
+                let chosen = match values.one(path) {
                     "" => (leaf.key.default)(&M::default()),
                     chosen => chosen,
                 };
                 let mut all = offered(leaf.key, look, lists);
-                if values == Values::Channels {
+                if value_source == Values::Channels {
                     all.insert(0, (String::new(), "none".to_owned()));
                 }
                 Input::One(choices(all, &[chosen.to_owned()]))
             }
             Way::Several => {
-                Input::Several(choices(offered(leaf.key, look, lists), given.all(path)))
+                Input::Several(choices(offered(leaf.key, look, lists), values.all(path)))
             }
         }
     }
 
-    /// What a message would change of another one, in the words of the form.
+    /// The differences between the stored and the submitted message, labeled as in the form.
     pub(super) fn changes(
         &self,
         (stored_name, stored): (&str, &M),
-        (name, wanted): (&str, &M),
+        (name, submitted): (&str, &M),
         lists: &Lists,
     ) -> Vec<Over> {
         let mut changes = Vec::new();
@@ -549,7 +550,7 @@ impl<M: Default + 'static> Form<M> {
                     _ => texts.join(", "),
                 }
             };
-            let (from, to) = (said(stored), said(wanted));
+            let (from, to) = (said(stored), said(submitted));
             if from == to {
                 continue;
             }
@@ -558,7 +559,7 @@ impl<M: Default + 'static> Form<M> {
                 _ => name.to_owned(),
             };
             match &leaf.key.value {
-                // Nobody reads a picture or a certificate that is written as text.
+                // The text of an image or certificate is not readable.
                 ValueType::Image(_) => note(
                     label,
                     called(from, "current image"),
@@ -578,7 +579,7 @@ impl<M: Default + 'static> Form<M> {
     }
 }
 
-/// How texts stand in a form.
+/// How a form represents the values of a key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Way {
     Line,
@@ -632,7 +633,7 @@ impl Way {
 }
 
 impl Field {
-    /// What every input has. It is made of paths of keys, which are ours.
+    /// The common input attributes. They contain only key paths, so they need no escaping.
     fn attributes(&self) -> String {
         let mut text = format!("id=\"{}\"", self.id);
         if self.begins {
@@ -657,7 +658,7 @@ impl Field {
     }
 }
 
-/// What stands at a key, unless that is the default.
+/// The values of a key, or none if it has its default.
 fn said<M>(key: &Key<M>, message: &M) -> Vec<String> {
     let texts = key.texts(message);
     let default = (key.default)(message);
@@ -668,7 +669,7 @@ fn said<M>(key: &Key<M>, message: &M) -> Vec<String> {
     }
 }
 
-/// A text of a key as a change may show it: of a secret that was typed only that it is another one.
+/// Redacts a value for the list of changes, which shows only that a secret is new.
 fn without_secret<M>(key: &Key<M>, text: String) -> String {
     let (name, secret) = match &key.value {
         ValueType::Text(_)
@@ -697,7 +698,7 @@ fn is_about(problem: &Problem, path: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// What is wrong, and what to do. A form has no flags.
+/// Formats a problem and its remedy for a form, without CLI flags.
 pub(super) fn in_words(problem: &Problem) -> String {
     if problem.field.is_empty() {
         return sentences(&problem.message, &problem.remedy);
@@ -715,7 +716,7 @@ pub(super) fn in_words(problem: &Problem) -> String {
     }
 }
 
-/// What to do, for readers of a form: they have no flags, and use pages instead of commands.
+/// Rewrites a remedy for the dashboard: removes flags and replaces commands with pages.
 fn without_commands(remedy: &str) -> String {
     let remedy = keys::without_clearing_note(remedy)
         .unwrap_or(remedy)
@@ -724,7 +725,7 @@ fn without_commands(remedy: &str) -> String {
     keys::without_flags(&remedy)
 }
 
-/// The same, of what has no field in a form.
+/// Formats a problem whose field is not in the form, prefixed with the field's name.
 fn with_its_field(problem: &Problem) -> String {
     match problem.field.as_str() {
         "" => in_words(problem),
@@ -754,7 +755,7 @@ pub(super) fn sentences(message: &str, remedy: &str) -> String {
     }
 }
 
-/// Whether its values are a word or a number: two such fields stand side by side.
+/// Whether the key's values are short enough for a half-width field.
 fn is_short<M>(key: &Key<M>) -> bool {
     matches!(
         key.value,
@@ -774,11 +775,11 @@ fn suggestions(values: Values) -> Vec<String> {
     }
 }
 
-/// Values with what people call them.
+/// The value and label of each option.
 fn offered<M>(key: &Key<M>, look: Option<&Look>, lists: &Lists) -> Vec<(String, String)> {
-    let called = look.map_or(&[][..], |look| look.called);
+    let labels = look.map_or(&[][..], |look| look.called);
     let word = |word: &&str| {
-        let name = called.iter().find(|(known, _)| known == word);
+        let name = labels.iter().find(|(known, _)| known == word);
         let name = name.map_or(*word, |(_, name)| name);
         ((*word).to_owned(), name.to_owned())
     };
@@ -788,28 +789,28 @@ fn offered<M>(key: &Key<M>, look: Option<&Look>, lists: &Lists) -> Vec<(String, 
         ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
         ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
         _ if look.is_some_and(|look| look.values == Values::Channels) => lists.channels.clone(),
-        _ => called.iter().map(|(value, _)| word(value)).collect(),
+        _ => labels.iter().map(|(value, _)| word(value)).collect(),
     }
 }
 
-/// The names that a list of entries, each `[GROUP/]NAME[=PUBLIC NAME]`, can have besides.
+/// The names to suggest for a list of `[GROUP/]NAME[=PUBLIC NAME]` entries.
 fn offered_names(entries: &[String], watched: &[String]) -> Offered {
     let names = entries.iter().map(|entry| EntryParts::of(entry).name);
     let listed: BTreeSet<&str> = names.collect();
     let all = watched.iter();
-    let (on_it, others): (Vec<_>, Vec<_>) = all.partition(|name| listed.contains(name.as_str()));
+    let (already_listed, others): (Vec<_>, Vec<_>) = all.partition(|name| listed.contains(name.as_str()));
     let more = others.len().saturating_sub(OFFERED_MAX);
     let others = others.into_iter().take(OFFERED_MAX);
     let others = others.map(|name| (name.clone(), false));
-    let on_it = on_it.into_iter().take(OFFERED_MAX);
-    let on_it = on_it.map(|name| (name.clone(), true));
+    let already_listed = already_listed.into_iter().take(OFFERED_MAX);
+    let already_listed = already_listed.map(|name| (name.clone(), true));
     Offered {
-        names: others.chain(on_it).collect(),
+        names: others.chain(already_listed).collect(),
         more,
     }
 }
 
-/// All that is offered, and what is chosen without being offered any more.
+/// The available options, followed by selected values that are no longer available.
 fn choices(offered: Vec<(String, String)>, chosen: &[String]) -> Vec<Choice> {
     let gone = chosen
         .iter()
@@ -823,7 +824,7 @@ fn choices(offered: Vec<(String, String)>, chosen: &[String]) -> Vec<Choice> {
     offered.into_iter().chain(gone).map(choice).collect()
 }
 
-/// A key's name for people, where its layout has none: `expect_status` is `Expect status`.
+/// The default label of a key: `expect_status` becomes `Expect status`.
 pub(super) fn title(name: &str) -> String {
     let words = name.replace('_', " ");
     let mut letters = words.chars();

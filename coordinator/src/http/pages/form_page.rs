@@ -1,7 +1,6 @@
-//! The page around the fields of a form, for monitors, channels, routes and status pages alike: where one is,
-//! what is wrong, and what saving would change where somebody else was faster.
+//! The page shared by the create and edit forms: breadcrumbs, validation errors and edit conflicts.
 //!
-//! [`Asking`] is all that these forms have in common. What is drafted, and how it is saved, is theirs.
+//! [`FormRequest`] has the common handling. Each resource builds and saves its own draft.
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -13,19 +12,20 @@ use super::monitor::preview::Preview;
 use super::{Frame, PageResult, Pages, Wanted, see_other};
 use crate::api::{self, ApiError, Editor, Viewer};
 
-/// Longest form that is read. That of a status page is the longest: its logo has up to 134 kB in base64, its 200
-/// entries up to 240 kB, and browsers write three bytes for each that is no letter or digit of ASCII.
+/// The maximum form size in bytes. A status page's form is the largest: up to 134 kB for the base64
+/// logo and 240 kB for 200 entries, and URL encoding triples every byte that is not ASCII
+/// alphanumeric.
 pub(super) const FORM_MAX: usize = 1280 * 1024;
 
-/// What a form says in place of a button that only brings along what was typed into that of another kind.
+/// The form action that carries the input over to the form of another type, without saving.
 pub(super) const FILL: &str = "fill";
 
-/// A page of ours, by what links call it.
+/// A link to a dashboard page.
 #[derive(Clone)]
 pub(super) struct Link {
     pub(super) path: String,
     pub(super) name: String,
-    /// Whether it is this one.
+    /// Whether the link points to the current page.
     pub(super) here: bool,
     /// The heading under which a list of types offers it. Empty in a list without groups.
     pub(super) group: &'static str,
@@ -42,27 +42,26 @@ impl Link {
     }
 }
 
-/// A form, and what is around it.
 #[derive(Template)]
 #[template(path = "pages/form.html", blocks = ["main"])]
 pub(super) struct FormPage {
     pub(super) frame: Frame,
-    /// The pages above it.
+    /// The breadcrumbs.
     pub(super) above: Vec<Link>,
-    /// The forms of other kinds.
+    /// Links to the forms of other types.
     pub(super) kinds: Vec<Link>,
-    /// Where it is sent.
+    /// The path that the form posts to.
     pub(super) action: String,
-    /// What is sent with it.
+    /// The name and value of each hidden input.
     pub(super) hidden: Vec<(&'static str, String)>,
     pub(super) fields: Fields,
-    /// Whether it comes back since something is wrong.
+    /// Whether the form is displayed again with errors.
     pub(super) refused: bool,
-    /// Where somebody was faster.
+    /// Concurrent changes that saving would overwrite.
     pub(super) over: Vec<Over>,
-    /// Whether it can be tried before it is saved.
+    /// Whether the object can be tested before it is saved.
     pub(super) can_try: bool,
-    /// Where the answers of the regions come, of one that is tried.
+    /// The placeholder for streamed results, during a test.
     pub(super) rows: Option<&'static str>,
     /// The policy simulation of an edited monitor, if it was requested.
     pub(super) preview: Option<Preview>,
@@ -75,14 +74,14 @@ impl FormPage {
     }
 
     pub(super) fn answer(&self, wanted: &Wanted) -> Response {
-        let answer = wanted.answer(&self.frame, self, &self.as_main());
+        let response = wanted.answer(&self.frame, self, &self.as_main());
         let status = match (self.refused, self.over.is_empty()) {
             (true, _) => StatusCode::UNPROCESSABLE_ENTITY,
             (false, false) => StatusCode::CONFLICT,
-            // Or that nothing differs from what is shown.
-            (false, true) => return answer,
+            // Keep the status, which may be 304.
+            (false, true) => return response,
         };
-        (status, answer).into_response()
+        (status, response).into_response()
     }
 
     /// Only monitors can be tested, and only stored ones have results to replay.
@@ -90,46 +89,46 @@ impl FormPage {
         self.can_try && self.action.ends_with("/edit")
     }
 
-    /// The page above, to which one goes back.
+    /// The path of the parent page.
     fn back(&self) -> &str {
         self.above.last().map_or("/", |link| &link.path)
     }
 }
 
-/// A stored object, as its form is filled with it.
+/// A stored object that prefills a form.
 pub(super) struct Stored<M> {
     pub(super) id: String,
     pub(super) name: String,
     pub(super) message: M,
     pub(super) version: u64,
-    /// Where it is shown.
+    /// The path of the object's page.
     pub(super) page: String,
-    /// Where its form is.
+    /// The path of its edit form.
     pub(super) form: String,
 }
 
-/// What a form is about.
+/// Whether a form creates or edits an object.
 pub(super) enum About<M> {
     New {
         heading: &'static str,
-        /// Where the form is.
+        /// The path of the form.
         form: String,
-        /// The forms of other kinds.
+        /// Links to the forms of other types.
         kinds: Vec<Link>,
-        /// What it is made like, with its id.
+        /// The ID and settings of the object being duplicated.
         like: Option<(String, M)>,
     },
     Edited(Stored<M>),
 }
 
-/// A form, and who asks for it.
+/// A request to display or submit a form.
 pub(super) struct Asking<'a, M: 'static> {
     pub(super) pages: &'a Pages,
     pub(super) ctx: &'a Editor,
     pub(super) wanted: Wanted,
-    /// The place in the navigation.
+    /// The active navigation item.
     pub(super) here: &'static str,
-    /// Where all such objects are listed.
+    /// The page that lists objects of this type.
     pub(super) list: Link,
     pub(super) can_try: bool,
     pub(super) form: Form<M>,
@@ -150,12 +149,12 @@ impl<M: Default + 'static> Asking<'_, M> {
 
     pub(super) fn filled(&self, stored: &Stored<M>) -> Given {
         let lists = self.lists();
-        let mut given = self.form.filled(&stored.name, &stored.message, &lists);
-        given.set("version", stored.version.to_string());
-        given
+        let mut values = self.form.filled(&stored.name, &stored.message, &lists);
+        values.set("version", stored.version.to_string());
+        values
     }
 
-    /// The form before anything is typed.
+    /// Responds with the form in its initial state.
     pub(super) fn begin(&self) -> Response {
         match &self.about {
             About::New { .. } => self.begin_with(&Given::default()),
@@ -170,11 +169,11 @@ impl<M: Default + 'static> Asking<'_, M> {
         page.answer(&self.wanted)
     }
 
-    pub(super) fn answer(&self, given: &Given, problems: &Problems) -> Response {
-        self.page(given, problems).answer(&self.wanted)
+    pub(super) fn answer(&self, values: &Given, problems: &Problems) -> Response {
+        self.page(values, problems).answer(&self.wanted)
     }
 
-    pub(super) fn page(&self, given: &Given, problems: &Problems) -> FormPage {
+    pub(super) fn page(&self, values: &Given, problems: &Problems) -> FormPage {
         let mut above = vec![self.list.clone()];
         let mut hidden = Vec::new();
         let (heading, action, kinds) = match &self.about {
@@ -188,12 +187,12 @@ impl<M: Default + 'static> Asking<'_, M> {
                 ((*heading).to_owned(), form, kinds.clone())
             }
             About::Edited(stored) => {
-                hidden.push(("version", given.one("version").to_owned()));
+                hidden.push(("version", values.one("version").to_owned()));
                 above.push(Link::to(&stored.page, &stored.name));
                 (format!("Edit {}", stored.name), &stored.form, Vec::new())
             }
         };
-        let mut fields = self.form.fields(given, &self.lists(), problems);
+        let mut fields = self.form.fields(values, &self.lists(), problems);
         let project = self.ctx.project_settings();
         fields.show_minimum_interval(self.form.layout, &project);
         fields.show_recipient_restriction(&project);
@@ -212,27 +211,27 @@ impl<M: Default + 'static> Asking<'_, M> {
         }
     }
 
-    /// The message that was typed. What cannot be read is noted at its field.
-    pub(super) fn read(&self, given: &Given, problems: &mut Problems) -> M {
+    /// Parses the submitted values. Invalid ones are added to `problems`.
+    pub(super) fn read(&self, values: &Given, problems: &mut Problems) -> M {
         let stored = match &self.about {
             About::New { like, .. } => like.as_ref().map(|(_, message)| message),
             About::Edited(stored) => Some(&stored.message),
         };
-        self.form.read(given, stored, problems)
+        self.form.read(values, stored, problems)
     }
 
     /// Redirects to the object without saving it, if the form was submitted unchanged.
-    pub(super) fn skip_untouched(&self, given: &Given) -> Option<Response> {
+    pub(super) fn skip_untouched(&self, values: &Given) -> Option<Response> {
         let About::Edited(stored) = &self.about else {
             return None;
         };
-        let is_untouched = self.form.is_untouched(given, &self.filled(stored));
-        (is_untouched && given.one("name") == stored.name).then(|| see_other(&stored.page))
+        let is_untouched = self.form.is_untouched(values, &self.filled(stored));
+        (is_untouched && values.one("name") == stored.name).then(|| see_other(&stored.page))
     }
 
-    /// Whether somebody else saved it after the form was filled.
-    pub(super) fn is_late(&self, given: &Given) -> bool {
-        matches!(&self.about, About::Edited(stored) if stored.version != version(given))
+    /// Whether the object changed after the form was loaded.
+    pub(super) fn is_late(&self, values: &Given) -> bool {
+        matches!(&self.about, About::Edited(stored) if stored.version != version(values))
     }
 
     /// The ID of the object to update.
@@ -244,41 +243,41 @@ impl<M: Default + 'static> Asking<'_, M> {
     }
 
     /// The name that was entered. An edit needs one too: the API would keep the stored name.
-    pub(super) fn name(&self, given: &Given, problems: &mut Problems) -> String {
-        let name = given.one("name").trim();
+    pub(super) fn name(&self, values: &Given, problems: &mut Problems) -> String {
+        let name = values.one("name").trim();
         if name.is_empty() && matches!(self.about, About::Edited(_)) {
             problems.add("name", "must not be empty", "enter a name");
         }
         name.to_owned()
     }
 
-    /// The response to a form that could not be saved. `wanted` is the message that it was read into.
-    pub(super) fn refused(self, given: Given, wanted: &M, error: ApiError) -> PageResult {
+    /// The response to a form that could not be saved. `submitted` is the parsed form.
+    pub(super) fn refused(self, values: Given, submitted: &M, error: ApiError) -> PageResult {
         match error {
-            ApiError::Conflict { .. } => self.too_late(given, wanted),
-            error => Ok(self.answer(&given, &of_fields(error)?)),
+            ApiError::Conflict { .. } => self.too_late(values, submitted),
+            error => Ok(self.answer(&values, &of_fields(error)?)),
         }
     }
 
     /// The form with the changes that saving it anyway would make to the current version.
-    pub(super) fn too_late(self, mut given: Given, wanted: &M) -> PageResult {
+    pub(super) fn too_late(self, mut values: Given, submitted: &M) -> PageResult {
         let About::Edited(stored) = &self.about else {
-            return Ok(self.answer(&given, &Problems::none()));
+            return Ok(self.answer(&values, &Problems::none()));
         };
-        let now = (self.load)(self.ctx, &stored.id)?;
-        let (from, to) = (now.name.as_str(), given.one("name").trim());
+        let current = (self.load)(self.ctx, &stored.id)?;
+        let (from, to) = (current.name.as_str(), values.one("name").trim());
         let over = self
             .form
-            .changes((from, &now.message), (to, wanted), &self.lists());
+            .changes((from, &current.message), (to, submitted), &self.lists());
         if over.is_empty() {
-            // Whoever was faster saved the same.
-            return Ok(see_other(&now.page));
+            // The concurrent edit saved the same values.
+            return Ok(see_other(&current.page));
         }
-        given.set("version", now.version.to_string());
-        let about = About::Edited(now);
-        let asking = Self { about, ..self };
-        let page = asking.page(&given, &Problems::none());
-        Ok(FormPage { over, ..page }.answer(&asking.wanted))
+        values.set("version", current.version.to_string());
+        let about = About::Edited(current);
+        let form_request = Self { about, ..self };
+        let page = form_request.page(&values, &Problems::none());
+        Ok(FormPage { over, ..page }.answer(&form_request.wanted))
     }
 }
 
@@ -301,8 +300,8 @@ where
 }
 
 /// The version of the object that the form was filled with.
-pub(super) fn version(given: &Given) -> u64 {
-    given.one("version").parse().unwrap_or_default()
+pub(super) fn version(values: &Given) -> u64 {
+    values.one("version").parse().unwrap_or_default()
 }
 
 /// The problems to show in a form that is displayed again with its input. Fails if the error is not

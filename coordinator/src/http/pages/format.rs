@@ -1,4 +1,4 @@
-//! Times, spans and votes as pages show them.
+//! Formats times, durations and votes for the dashboard.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use vigilmon_common::duration;
 use vigilmon_common::incident::Standing;
 use vigilmon_common::time::Time;
 
-/// A point in time: UTC here, and made local by the page's script.
+/// A time rendered in UTC, which the page's script converts to local time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct When {
     at: Time,
-    /// What the script makes of it; a date and a time by itself.
+    /// Selects the script's format. Empty for date and time.
     class: &'static str,
 }
 
@@ -41,7 +41,7 @@ impl When {
         Self { at, class: "clock" }
     }
 
-    /// Shown as how far ahead it lies, or how long ago it was.
+    /// Shown as a relative time, future or past.
     pub(super) const fn until(at: Time) -> Self {
         Self {
             at,
@@ -50,7 +50,7 @@ impl When {
     }
 }
 
-/// It is made of digits and fixed words.
+/// The output contains no user input.
 impl HtmlSafe for When {}
 
 impl fmt::Display for When {
@@ -71,7 +71,7 @@ impl fmt::Display for When {
     }
 }
 
-/// A measured span for people: `850 ms`, `2m10s`.
+/// Formats a duration: `850 ms`, `2m10s`.
 pub(super) fn lasting(span: Duration) -> String {
     match span.as_secs() {
         0 => duration::rounded(span),
@@ -79,7 +79,7 @@ pub(super) fn lasting(span: Duration) -> String {
     }
 }
 
-/// How long something quick took: `< 1 ms`, `850 ms`, `1.40 s`.
+/// Formats a short duration: `< 1 ms`, `850 ms`, `1.40 s`.
 pub(super) fn measured(span: Duration) -> String {
     match span.as_millis() {
         0 => "< 1 ms".to_owned(),
@@ -95,7 +95,7 @@ pub(super) fn ran(span: Duration) -> String {
     }
 }
 
-/// The vote that a standing is.
+/// The vote label for a region's standing.
 pub(super) const fn vote(standing: Standing) -> &'static str {
     match standing {
         Standing::Failing => "down",
@@ -104,7 +104,7 @@ pub(super) const fn vote(standing: Standing) -> &'static str {
     }
 }
 
-/// What a region says, in one line.
+/// A one-line summary of a region's state.
 pub(super) fn said(region: &RegionView) -> String {
     match (&region.reason, region.standing) {
         (Some(reason), _) => reason.to_string(),

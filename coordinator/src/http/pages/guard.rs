@@ -1,7 +1,7 @@
-//! Who asks, and whence: people by the cookie of their session, and forms of our own pages only.
+//! Session authentication, role checks and CSRF protection for the dashboard.
 //!
-//! A form of another site is refused by what browsers say of a request's origin, beside the
-//! cookie's own `SameSite`.
+//! Cross-site forms are rejected by their origin headers, in addition to the cookie's `SameSite`
+//! attribute.
 
 use axum::Extension;
 use axum::extract::{FromRequestParts, Request, State};
@@ -18,10 +18,10 @@ use super::{PART_HEADER, Pages, failed, refused, see_other};
 use crate::api::{Admin, Editor, RequiredRole, Viewer};
 use crate::http::host_of;
 
-/// Longest own path that a sign-in leads back to.
+/// The maximum length of the redirect path after sign-in.
 const PATH_MAX: usize = 1000;
 
-/// The cookie of a session: one for each port, because cookies know only hosts.
+/// The session cookie's name. It includes the port, because cookies are not isolated by port.
 pub(super) fn cookie_name(public_url: &Url) -> String {
     match public_url.port() {
         Some(port) => format!("vigilmon_{port}"),
@@ -44,8 +44,8 @@ pub(super) fn is_cookie_secure(headers: &HeaderMap, public_url: &Url) -> bool {
     public_url.scheme() == "https" && !is_direct
 }
 
-/// The secrets that may be of the session that a request belongs to: other coordinators below the same
-/// host have cookies of the same name, and browsers send those of all paths above a page.
+/// The candidate session secrets of a request. Other coordinators on the same host use the same
+/// cookie name, and browsers send the cookies of all parent paths.
 pub(super) fn cookies<'a>(
     headers: &'a HeaderMap,
     public_url: &Url,
@@ -167,7 +167,7 @@ fn lacks_role(viewer: &Viewer, required: RequiredRole) -> Response {
     refused(StatusCode::FORBIDDEN, "Permission denied", &text, &hint)
 }
 
-/// Where to sign in, and then come back to `to`.
+/// The path of the sign-in page, which then redirects to `to`.
 pub(super) fn sign_in_path(to: &str) -> String {
     if to == "/" {
         return "/sign-in".to_owned();
@@ -178,21 +178,21 @@ pub(super) fn sign_in_path(to: &str) -> String {
     format!("/sign-in?{query}")
 }
 
-/// A path of our own, or `/` for everything else: a sign-in leads nowhere but to our pages.
+/// Returns `to` if it is a dashboard path, otherwise `/`. This prevents open redirects.
 pub(super) fn own_path(to: &str) -> &str {
     let plain = to.len() <= PATH_MAX
         && to.starts_with('/')
         && !to.starts_with("//")
         && to.bytes().all(|b| b.is_ascii_graphic() && b != b'\\');
-    // What a browser makes of it below a path: `..` would lead out of that.
+    // Resolve the path as a browser would, because `..` could escape the base path.
     let stays = || {
-        let seen = Url::parse(&format!("http://here.invalid/base{to}"));
-        seen.is_ok_and(|url| url.path().starts_with("/base/"))
+        let resolved = Url::parse(&format!("http://here.invalid/base{to}"));
+        resolved.is_ok_and(|url| url.path().starts_with("/base/"))
     };
     if plain && stays() { to } else { "/" }
 }
 
-/// Refuses requests that change something and do not come from a page of ours.
+/// Rejects cross-origin requests other than GET and HEAD.
 pub(super) async fn same_origin(
     State(pages): State<Pages>,
     request: Request,
@@ -224,8 +224,8 @@ fn is_ours(headers: &HeaderMap, public_url: &Url) -> bool {
         origin.scheme(),
         text(HOST.as_str()).unwrap_or_default()
     );
-    let named = Url::parse(&host).map(|host| host.origin());
-    origin.origin() == public_url.origin() || named.is_ok_and(|named| named == origin.origin())
+    let host_origin = Url::parse(&host).map(|host| host.origin());
+    origin.origin() == public_url.origin() || host_origin.is_ok_and(|host_origin| host_origin == origin.origin())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! A heartbeat: how it stands and why, what came last, and for editors where its job pings.
+//! The heartbeat page: status, recent pings and, for editors, the ping URL.
 //!
-//! The ping URL is a secret: it is in no page of who may only look.
+//! The ping URL is a secret and is never shown to viewers.
 
 use askama::Template;
 use axum::extract::{Path, Query, State};
@@ -31,26 +31,24 @@ pub(super) mod form;
 mod given;
 pub(super) mod pings;
 
-/// Pings that are listed unless all are asked for.
+/// The number of pings listed by default.
 const LISTED: usize = 20;
-/// Incidents that are shown.
 const INCIDENTS: usize = 10;
 
-/// What of it is wanted.
 #[derive(Deserialize)]
 pub(super) struct Asked {
-    /// `all`: every ping that is kept.
+    /// `all` lists every retained ping.
     #[serde(default)]
     pings: String,
 }
 
-/// Where the job pings, for who may see it.
+/// The ping URL and usage examples.
 struct Secret {
     url: String,
     snippets: Vec<snippets::Snippet>,
 }
 
-/// A time as how far away it is, and by the clock.
+/// A time in relative and absolute form.
 struct Moment {
     away: When,
     exact: When,
@@ -79,7 +77,7 @@ struct HeartbeatPage {
     expression: Option<String>,
     grace: String,
     due: Option<Moment>,
-    /// When silence becomes an incident, where that is later than the due time.
+    /// When a missing ping opens an incident, if that is later than the due time.
     deadline: Option<Moment>,
     last_ping: Option<(String, Moment)>,
     last_success: Option<When>,
@@ -95,15 +93,15 @@ struct HeartbeatPage {
     /// Runs in progress that are not listed.
     more_runs: usize,
     never_finished: u64,
-    /// For editors; or why it cannot be shown to them.
+    /// The ping URL, or the error from decrypting it. `None` for viewers.
     secret: Option<Result<Secret, OpenError>>,
-    /// Until when the URL before the present one counts.
+    /// When the previous ping URL expires.
     former_until: Option<When>,
-    /// Pings that ever came.
+    /// The number of pings ever received.
     total: u64,
     drawn: Bars,
     pings: Vec<PingRow>,
-    /// Pings that are kept.
+    /// The number of retained pings.
     kept: usize,
     incidents: Vec<IncidentRow>,
 }
@@ -120,11 +118,11 @@ pub(super) async fn page(
     ctx: Viewer,
     wanted: Wanted,
     Path(reference): Path<String>,
-    Query(asked): Query<Asked>,
+    Query(query): Query<Asked>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeat");
     let heartbeat = ctx.heartbeat(&reference)?;
-    let listed = match asked.pings.as_str() {
+    let listed = match query.pings.as_str() {
         "all" => PINGS_KEPT,
         _ => LISTED,
     };
@@ -133,20 +131,19 @@ pub(super) async fn page(
         let url = api::ping::current_url(&editor, &heartbeat);
         url.map(|url| Secret::of(url, &heartbeat))
     });
-    let read = Read::of(&ctx, &heartbeat, listed).await?;
+    let data = Read::of(&ctx, &heartbeat, listed).await?;
     let page = HeartbeatPage {
         silences: Silences::active(&ctx, Some((&*heartbeat).into())),
         dependencies: Dependencies::of(&ctx, heartbeat.id),
-        ..shown(frame, &heartbeat, secret, read, now)
+        ..shown(frame, &heartbeat, secret, data, now)
     };
     Ok(wanted.answer(&page.frame, &page, &page.as_main()))
 }
 
-/// What is read for the page.
 struct Read {
     view: View,
     pings: Vec<Ping>,
-    /// Of the pings that are listed, in their order.
+    /// The bodies of the listed pings, in the same order.
     bodies: Vec<Option<Bytes>>,
     incidents: Vec<IncidentRow>,
     uptime: Vec<Figure>,
@@ -161,12 +158,12 @@ impl Read {
             .ok_or_else(|| api::not_found(Object::Heartbeat, &id.to_string()))?;
         let pings = ctx.pings(id, PINGS_KEPT).await?;
         let mut bodies = Vec::new();
-        let mut asked = 0;
+        let mut requested = 0;
         for ping in pings.iter().take(listed) {
-            // What is older has none any more.
-            let may = ping.body_kept > 0 && asked < BODIES_KEPT;
-            asked += usize::from(may);
-            bodies.push(match may {
+            // Older bodies are no longer stored.
+            let has_body = ping.body_kept > 0 && requested < BODIES_KEPT;
+            requested += usize::from(has_body);
+            bodies.push(match has_body {
                 true => ctx.ping_body(id, ping.n).await?,
                 false => None,
             });
@@ -195,17 +192,17 @@ fn shown(
     frame: Frame,
     heartbeat: &Heartbeat,
     secret: Option<Result<Secret, OpenError>>,
-    read: Read,
+    data: Read,
     now: Time,
 ) -> HeartbeatPage {
     let spec = &heartbeat.spec;
     let former = heartbeat.tokens.iter().filter(|token| token.is_good(now));
     let former_until = former.filter_map(|token| token.until).max();
-    let view = &read.view;
+    let view = &data.view;
     let is_running =
         view.status == HeartbeatStatus::Up && !view.runs.is_empty() && view.unobserved.is_none();
-    let marks = marks(&read.pings, &view.given_up);
-    let rows = read.pings.iter().zip(&marks).zip(&read.bodies);
+    let marks = marks(&data.pings, &view.given_up);
+    let rows = data.pings.iter().zip(&marks).zip(&data.bodies);
     let rows = rows.map(|((ping, mark), body)| PingRow::of(ping, mark, body.as_ref()));
     let labels = spec.labels.iter().map(|(k, v)| format!("{k}={v}"));
     HeartbeatPage {
@@ -216,7 +213,7 @@ fn shown(
         status: view.status.as_str(),
         since: When::at(view.since),
         duration: When::ongoing(view.since),
-        // What runs has a line of its own.
+        // Runs in progress are shown separately.
         why: Why::of(view).filter(|_| !is_running),
         incident: view.incident.map(|id| id.to_string()),
         schedule: schedule::words(&spec.schedule),
@@ -238,17 +235,17 @@ fn shown(
         labels: labels.collect(),
         annotations: spec.annotations.clone(),
         dependencies: Dependencies::default(),
-        uptime: read.uptime,
+        uptime: data.uptime,
         runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
         more_runs: view.runs.len().saturating_sub(RUNS_MAX),
         never_finished: view.never_finished,
         secret,
         former_until: former_until.map(When::at),
         total: view.pings,
-        drawn: pings::drawn(&read.pings, &marks, &view.runs),
-        kept: read.pings.len(),
+        drawn: pings::drawn(&data.pings, &marks, &view.runs),
+        kept: data.pings.len(),
         pings: rows.collect(),
-        incidents: read.incidents,
+        incidents: data.incidents,
     }
 }
 

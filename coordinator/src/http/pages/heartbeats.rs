@@ -1,4 +1,4 @@
-//! The list of heartbeats, the worst first, and how they all stand in one line.
+//! The heartbeat list, worst status first, and the one-line summary of all heartbeats.
 
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -26,7 +26,6 @@ static LISTED: Listed = Listed {
 /// How many heartbeats there are of each status, in the order of [`HeartbeatStatus::ALL`].
 pub(super) type Counts = [usize; WORDS.len()];
 
-/// Counts the statuses.
 pub(super) fn counts(statuses: &HashMap<MonitorId, StatusSummary>) -> Counts {
     let mut counts = Counts::default();
     for summary in statuses.values() {
@@ -35,21 +34,21 @@ pub(super) fn counts(statuses: &HashMap<MonitorId, StatusSummary>) -> Counts {
     counts
 }
 
-/// How many somebody should look at: those that are down or late.
+/// The number of heartbeats that are down or late.
 pub(super) const fn wrong(counts: &Counts) -> usize {
     counts[0] + counts[1]
 }
 
-/// How all heartbeats stand: `12 heartbeats: 11 up, 1 down`.
+/// A summary such as `12 heartbeats: 11 up, 1 down`.
 pub(super) struct Summary {
-    /// The status of the worst.
+    /// The worst status.
     pub(super) status: &'static str,
     pub(super) total: String,
-    /// The word and how many, what is well first.
+    /// Each status and its count, `up` first.
     pub(super) parts: Vec<(&'static str, usize)>,
 }
 
-/// `None` where there is none.
+/// `None` if there are no heartbeats.
 pub(super) fn summary(counts: &Counts) -> Option<Summary> {
     let worst = counts.iter().position(|count| *count > 0)?;
     let parts = [3, 0, 1, 2, 4].map(|place| (WORDS[place], counts[place]));
@@ -70,15 +69,15 @@ fn rank(status: HeartbeatStatus) -> usize {
     }
 }
 
-/// Why it stands as it does. A time in it is told as how far away it is, so that it stays true
-/// while the page is open.
+/// The reason for a status. The time is separate and relative, so that it stays accurate while the
+/// page is open.
 pub(super) struct Why {
     pub(super) text: String,
     pub(super) at: Option<When>,
 }
 
 impl Why {
-    /// `None` where nothing is to be said.
+    /// `None` if there is no reason to show.
     pub(super) fn of(view: &View) -> Option<Self> {
         let (text, at) = match (view.status, view.deadline, view.runs.last()) {
             (HeartbeatStatus::Late, Some(alarm), _) => (
@@ -126,11 +125,10 @@ struct HeartbeatsPage {
     rows: Vec<Row>,
 }
 
-/// The list.
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeats");
@@ -151,7 +149,7 @@ pub(super) async fn page(
         rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
         frame,
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 fn select(
@@ -172,7 +170,7 @@ fn select(
     Selected::of(filter, directory.heartbeats().filter_map(candidate))
 }
 
-/// What a heartbeat is found by.
+/// The strings that a search matches against.
 fn texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
     let spec = &heartbeat.spec;
     let labels = spec
@@ -182,7 +180,7 @@ fn texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
     std::iter::once(spec.name.to_string()).chain(labels)
 }
 
-/// The first thing that is read: how bad it is.
+/// The overall status and the page's headline.
 pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| so_many(count, total, what);
@@ -228,7 +226,7 @@ fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Ro
     }
 }
 
-/// The address of a heartbeat's page.
+/// The path of a heartbeat's page.
 pub(super) fn path(id: impl Display) -> String {
     format!("/heartbeats/{id}")
 }

@@ -1,4 +1,4 @@
-//! An incident: what is wrong, why that was decided, who was told of it, and what people do to it.
+//! The incident page: cause, timeline with evidence, deliveries and user actions.
 
 use std::collections::HashSet;
 
@@ -30,7 +30,7 @@ use crate::api::{self, ApiError, Editor, Resources, Viewer};
 
 mod comparison;
 
-/// Attempts that are looked through, of each channel.
+/// The maximum number of delivery attempts searched per channel.
 const ATTEMPTS_MAX: usize = 500;
 
 struct Step {
@@ -43,7 +43,7 @@ struct Step {
     evidence: Option<IncidentPageInput>,
 }
 
-/// What a transition was decided on.
+/// The evidence for a transition.
 struct IncidentPageInput {
     rule: String,
     otherwise: String,
@@ -51,7 +51,7 @@ struct IncidentPageInput {
     heartbeat: Option<HeartbeatGround>,
 }
 
-/// What a heartbeat's transition was decided on.
+/// The evidence for a transition of a heartbeat incident.
 struct HeartbeatGround {
     schedule: String,
     grace: Option<String>,
@@ -82,9 +82,9 @@ struct IncidentPage {
     frame: Frame,
     id: String,
     what: String,
-    /// Whether it is about a heartbeat.
+    /// Whether the subject is a heartbeat.
     of_heartbeat: bool,
-    /// Where the monitor is shown, while it exists.
+    /// The path of the monitor's page, unless it was deleted.
     monitor: Option<String>,
     target: String,
     status: &'static str,
@@ -100,7 +100,7 @@ struct IncidentPage {
     up_in_between: Option<String>,
     resolution: &'static str,
     taken_by: String,
-    /// What holds its messages back, and until when.
+    /// The silences that hold the incident's notifications, and when each ends.
     silences: Vec<(String, When)>,
     affected: Vec<String>,
     annotations: Annotations,
@@ -110,11 +110,10 @@ struct IncidentPage {
     deliveries: Vec<Delivery>,
 }
 
-/// The page of an incident.
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(id): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
@@ -131,7 +130,7 @@ pub(super) async fn page(
         &ctx.routing(),
         now,
     );
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 fn shown(
@@ -190,7 +189,7 @@ fn shown(
     }
 }
 
-/// Where a monitor or heartbeat is shown, while it exists.
+/// The path of a monitor's or heartbeat's page, unless it was deleted.
 pub(super) fn subject_path(id: MonitorId, directory: &Resources) -> Option<String> {
     let monitor = directory.monitor_by_id(id);
     let monitor = monitor.map(|monitor| monitor::path(monitor.id));
@@ -198,7 +197,7 @@ pub(super) fn subject_path(id: MonitorId, directory: &Resources) -> Option<Strin
     monitor.or_else(|| heartbeat().map(|heartbeat| heartbeats::path(heartbeat.id)))
 }
 
-/// What happened, the newest first.
+/// The incident's transitions, newest first.
 fn steps(incident: &Incident, directory: &Resources) -> Vec<Step> {
     let step = |transition: &Transition| Step {
         seq: transition.seq,
@@ -230,7 +229,6 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, W
         .collect()
 }
 
-/// Whether no regions vote on it.
 fn is_of_heartbeat(incident: &Incident) -> bool {
     match &incident.subject {
         Subject::Monitor(facts) => facts.kind == "heartbeat",
@@ -263,17 +261,17 @@ fn input(evidence: &Evidence, directory: &Resources) -> IncidentPageInput {
             grace: (!facts.grace.is_zero()).then(|| schedule::grace(facts.grace)),
             last_ping: facts.last_ping_at.map(When::at),
             due: facts.due_at.map(When::at),
-            // Less is how long it took to decide.
+            // Less than a second is only processing delay.
             late: facts.late.filter(|late| late.as_secs() > 0).map(lasting),
         }),
     }
 }
 
-/// What a region's agents had seen, a line each.
+/// One line for the latest result of each agent in a region.
 fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
     let several = region.agents.len() > 1;
     let line = |agent: &vigilmon_common::incident::AgentEvidence| {
-        let seen = match (&agent.reason, agent.outcome) {
+        let result = match (&agent.reason, agent.outcome) {
             (Some(reason), _) => reason.to_string(),
             (None, Some(OutcomeKind::Up)) => "up".to_owned(),
             (None, Some(outcome)) => outcome.as_str().to_owned(),
@@ -283,11 +281,11 @@ fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
             0 | 1 => String::new(),
             length => format!(", {length} in a row"),
         };
-        let who = match several {
+        let prefix = match several {
             true => format!("{}: ", agent_name(agent.agent, directory)),
             false => String::new(),
         };
-        format!("{who}{seen} · {} old{run}", lasting(agent.age))
+        format!("{prefix}{result} · {} old{run}", lasting(agent.age))
     };
     let because = (!region.because.is_empty()).then(|| region.because.clone());
     let lines = because.into_iter().chain(region.agents.iter().map(line));
@@ -298,13 +296,13 @@ fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
     }
 }
 
-/// An agent's name; its id where it is gone.
+/// An agent's name, or its ID if it was deleted.
 pub(super) fn agent_name(id: AgentId, directory: &Resources) -> String {
     let name = directory.agent_name(id);
     name.map_or_else(|| id.to_string(), |name| name.to_string())
 }
 
-/// Every attempt to tell somebody, the newest first; who is still to be told comes before.
+/// The channels without an attempt yet, followed by all delivery attempts, newest first.
 async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delivery>> {
     let found = ctx.incident_deliveries(incident, ATTEMPTS_MAX).await?;
     let tried: HashSet<ChannelId> = found.iter().map(|d| d.channel).collect();
@@ -315,9 +313,9 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     let waiting = incident
         .told
         .iter()
-        .filter(|told| !tried.contains(&told.channel));
-    let waiting = waiting.map(|told| Delivery {
-        channel: name(&told.channel),
+        .filter(|notified| !tried.contains(&notified.channel));
+    let waiting = waiting.map(|notified| Delivery {
+        channel: name(&notified.channel),
         event: String::new(),
         at: None,
         attempt: 0,
@@ -335,7 +333,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     Ok(waiting.chain(tried).collect())
 }
 
-/// What a form of the page sends.
+/// The fields of the page's action forms.
 #[derive(Deserialize)]
 pub(super) struct OperatorAction {
     #[serde(default)]
@@ -344,13 +342,13 @@ pub(super) struct OperatorAction {
     force: String,
 }
 
-/// Somebody does something to an incident.
+/// Acknowledges, comments on or resolves an incident.
 pub(super) async fn act(
     ctx: Editor,
     Path((id, action)): Path<(String, String)>,
-    Form(given): Form<OperatorAction>,
+    Form(form): Form<OperatorAction>,
 ) -> PageResult {
-    let note = given.note.trim().to_owned();
+    let note = form.note.trim().to_owned();
     let is_empty = note.is_empty();
     let r#ref = api::incident::find(&ctx, &id).await?.id.to_string();
     let done = match action.as_str() {
@@ -363,7 +361,7 @@ pub(super) async fn act(
             api::incident::comment(&ctx, request).await
         }
         "resolve" => {
-            let force = given.force == "yes";
+            let force = form.force == "yes";
             api::incident::resolve(&ctx, request!(ResolveIncidentRequest { r#ref, force })).await
         }
         _ => return Ok(unknown("action")),

@@ -1,5 +1,5 @@
-//! The list of incidents, and the rows in which other pages show some: the newest first, and before
-//! them on the first page what is open, however old it is.
+//! The incident list, and the incident rows that other pages embed. Incidents are sorted newest
+//! first, but the first page starts with the open ones regardless of age.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::api::{self, ApiError, IncidentPlace, Resources, Viewer};
 
 mod view;
 
-/// Incidents on a page.
+/// Incidents per page.
 const PAGE: usize = 50;
 /// How often live updates repeat a search of the history while no open incident changes.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
@@ -44,7 +44,7 @@ impl IncidentRow {
         let names = incident.named.iter().map(|r| directory.display_name(r));
         let names: Vec<String> = names.collect();
         let why = match (&incident.subject, names.join(", ")) {
-            // Its summary is what it is called.
+            // The summary is already the title.
             (Subject::System(_), _) => String::new(),
             (Subject::Monitor(_), names) if names.is_empty() => {
                 incident.current_reason().to_string()
@@ -63,13 +63,13 @@ impl IncidentRow {
         }
     }
 
-    /// Whether the scope is worth a word: most are global.
+    /// Whether to show the scope. The usual one, global, is omitted.
     pub(super) fn special(&self) -> bool {
         self.scope != Scope::Global.as_str()
     }
 }
 
-/// What an incident is about.
+/// The incident's title.
 pub(super) fn what(incident: &Incident) -> String {
     match &incident.subject {
         Subject::Monitor(facts) => facts.name.clone(),
@@ -115,12 +115,12 @@ struct IncidentsPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
     let view = View::read(&ctx, &params);
-    let place = IncidentPlace::read(params.one("behind"));
+    let cursor = IncidentPlace::read(params.one("behind"));
     let mut problems = Problems::none();
     let filter = validate(&ctx, &view, &mut problems).await?;
     let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
@@ -133,17 +133,17 @@ pub(super) async fn page(
         open = ctx.incidents(true);
         open.retain(|one| any_state.matches(one));
         open_count = Some(open.len());
-        open.retain(|one| place.is_none() && filter.accepts(one.status));
+        open.retain(|one| cursor.is_none() && filter.accepts(one.status));
         // These filters can read the whole history.
         if !filter.labels.is_empty() || filter.since.is_some() || filter.until.is_some() {
             let path = view.path(params.one("behind"));
             let current = live_version(&path, frame.open, &open, ctx.now());
-            if let Some(response) = wanted.unchanged(&frame, &current) {
+            if let Some(response) = render_mode.unchanged(&frame, &current) {
                 return Ok(response);
             }
             version = Some(current);
         }
-        found = ctx.find_incidents(&filter, place, PAGE + 1).await?;
+        found = ctx.find_incidents(&filter, cursor, PAGE + 1).await?;
     }
     let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
     let chips = STATES.iter().map(|&(state, _)| Chip {
@@ -174,13 +174,13 @@ pub(super) async fn page(
             names: suggested_names(&directory),
             labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
-            first: place.is_none(),
+            first: cursor.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
             view,
         }
     };
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
-    Ok(wanted.versioned(response, version.as_deref()))
+    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    Ok(render_mode.versioned(response, version.as_deref()))
 }
 
 /// Changes with the number of open incidents, with those on the page, and once per [`SEARCH_INTERVAL`].
@@ -220,7 +220,7 @@ async fn validate(
     Ok(None)
 }
 
-/// The newest of a page, with what is open before them.
+/// The open incidents, followed by the others in `newest`.
 fn open_first<'a>(
     open: &'a [Arc<Incident>],
     newest: &'a [Arc<Incident>],
@@ -232,7 +232,7 @@ fn open_first<'a>(
         .map(Arc::as_ref)
 }
 
-/// How long an incident has lasted by now, or did.
+/// The incident's duration, up to `now` if it is open.
 pub(super) fn span(incident: &Incident, now: Time) -> String {
     let end = incident.ended_at.unwrap_or(now);
     lasting(end.since(incident.started_at))

@@ -1,8 +1,7 @@
-//! Lists of many things: narrowed by a text and a status, the worst first, a page of them at a
-//! time.
+//! Filtering, sorting and pagination of long lists.
 //!
-//! Sorting and counting read the cached statuses; only what is on the page itself is asked of owners. So a
-//! page takes as long for a hundred thousand things as for a hundred, but for one pass over them.
+//! Sorting and counting use the cached statuses, and owners are queried only for the rows on the
+//! page. Apart from one pass over all items, the cost of a page is independent of the list's size.
 
 use std::cmp::{Ordering, Reverse};
 
@@ -17,10 +16,10 @@ use super::params::{Params, with_query};
 pub(super) const PAGE: usize = 50;
 /// Rows on a page of a list with short rows.
 pub(super) const LONG_PAGE: usize = 100;
-/// Longest text that is looked for; more is cut off.
+/// Longer search text is truncated.
 const TEXT_MAX: usize = 200;
 
-/// What is listed: where, and by which words it can be narrowed, the worst first.
+/// A list's path and the statuses that it can be filtered by, worst first.
 pub(super) struct Listed {
     pub(super) path: &'static str,
     pub(super) words: &'static [&'static str],
@@ -57,7 +56,7 @@ impl Cursor {
 pub(super) struct Filter {
     pub(super) listed: &'static Listed,
     pub(super) text: String,
-    /// An index into the list's words.
+    /// An index into the list's statuses.
     pub(super) status: Option<usize>,
     pub(super) page: usize,
     /// Further parameters that every link keeps.
@@ -76,8 +75,7 @@ impl Filter {
         }
     }
 
-    /// Whether something is wanted that is found by these texts; they are made only if one is
-    /// looked for.
+    /// Whether any of `texts` matches the search. They are computed only if there is search text.
     pub(super) fn wants<I: Iterator<Item = String>>(&self, texts: impl FnOnce() -> I) -> bool {
         self.text.is_empty() || texts().any(|text| contains(&text, &self.text))
     }
@@ -93,7 +91,7 @@ impl Filter {
         if !self.text.is_empty() {
             query.append_pair("q", &self.text);
         }
-        if let Some(word) = status.and_then(|place| self.listed.words.get(place)) {
+        if let Some(word) = status.and_then(|index| self.listed.words.get(index)) {
             query.append_pair("status", word);
         }
         query.extend_pairs(&self.other);
@@ -117,14 +115,14 @@ pub(super) fn contains(hay: &str, needle: &str) -> bool {
             .any(|w| w.eq_ignore_ascii_case(needle))
 }
 
-/// Something that may be listed.
+/// An item before filtering and pagination.
 pub(super) struct Candidate {
     pub(super) id: MonitorId,
-    /// The place among the words: how bad it is.
+    /// The index of the item's status. Lower is worse.
     pub(super) rank: usize,
-    /// What changed last comes first among equals; absent: by name.
+    /// Within a status, the latest change sorts first. `None` sorts by name.
     pub(super) since: Option<Time>,
-    /// Whether its texts are wanted.
+    /// Whether the item matches the search text.
     pub(super) wanted: bool,
 }
 
@@ -198,7 +196,7 @@ pub(super) struct Pager {
 /// The rows of a page, and the size of the list.
 pub(super) struct Selected {
     pub(super) ids: Vec<MonitorId>,
-    /// The matches for each of the list's words, regardless of the status filter.
+    /// The number of matches for each status, regardless of the status filter.
     pub(super) counts: Vec<usize>,
     /// The size of the unfiltered list.
     pub(super) exist: usize,
@@ -206,13 +204,12 @@ pub(super) struct Selected {
 }
 
 impl Selected {
-    /// Picks those of a page: the worst first, of those what changed last first, then in the order
-    /// in which they come.
+    /// Selects the page's items, sorted by worst status, then latest change, then input order.
     pub(super) fn of(filter: &Filter, all: impl Iterator<Item = Candidate>) -> Self {
         let mut counts = vec![0; filter.listed.words.len()];
         let mut exist = 0;
         let mut found = Vec::new();
-        for (place, one) in all.enumerate() {
+        for (index, one) in all.enumerate() {
             exist += 1;
             if !one.wanted {
                 continue;
@@ -220,7 +217,7 @@ impl Selected {
             counts[one.rank] += 1;
             if filter.status.is_none_or(|wanted| wanted == one.rank) {
                 let newest = one.since.map_or(0, Time::as_millis);
-                found.push((one.rank, Reverse(newest), place, one.id));
+                found.push((one.rank, Reverse(newest), index, one.id));
             }
         }
         let window = Window::new(filter.page, PAGE, found.len());
@@ -234,7 +231,7 @@ impl Selected {
     }
 }
 
-/// One of the words that the list can be narrowed to.
+/// A link that filters the list by status.
 pub(super) struct Chip {
     pub(super) word: &'static str,
     pub(super) count: usize,
@@ -242,7 +239,7 @@ pub(super) struct Chip {
     pub(super) here: bool,
 }
 
-/// What stands around the rows.
+/// The search box, status filters and pager of a list.
 pub(super) struct Around {
     pub(super) path: &'static str,
     pub(super) text: String,
@@ -256,24 +253,24 @@ pub(super) struct Around {
 impl Around {
     pub(super) fn new(filter: &Filter, selected: &Selected) -> Self {
         let words = filter.listed.words;
-        let chip = |(place, word): (usize, &&'static str)| Chip {
+        let chip = |(index, word): (usize, &&'static str)| Chip {
             word,
-            count: selected.counts[place],
-            path: filter.path(Some(place), 1),
-            here: filter.status == Some(place),
+            count: selected.counts[index],
+            path: filter.path(Some(index), 1),
+            here: filter.status == Some(index),
         };
         let chips = words.iter().enumerate().map(chip);
         Self {
             path: filter.listed.path,
             text: filter.text.clone(),
-            status: filter.status.map_or("", |place| words[place]),
+            status: filter.status.map_or("", |index| words[index]),
             all: Chip {
                 word: "all",
                 count: selected.counts.iter().sum(),
                 path: filter.path(None, 1),
                 here: filter.status.is_none(),
             },
-            // A status that nothing has is not offered, but for the one that is shown.
+            // Hide a status without matches, unless it is selected.
             chips: chips.filter(|chip| chip.count > 0 || chip.here).collect(),
             exist: selected.exist,
             pager: selected
@@ -283,21 +280,21 @@ impl Around {
     }
 }
 
-/// What a heading counts: all monitors, or those that match the text that is looked for.
-pub(super) fn listed(what: &str, around: &Around) -> String {
-    match around.text.as_str() {
-        "" => what.to_owned(),
-        _ => format!("matching {what}"),
+/// The noun for a heading, prefixed with "matching" during a search.
+pub(super) fn listed(noun: &str, controls: &Around) -> String {
+    match controls.text.as_str() {
+        "" => noun.to_owned(),
+        _ => format!("matching {noun}"),
     }
 }
 
 /// `The monitor is`, `All monitors are`, `1 of 3 monitors is`.
-pub(super) fn so_many(count: usize, total: usize, what: &str) -> String {
+pub(super) fn so_many(count: usize, total: usize, noun: &str) -> String {
     match total {
-        1 => format!("The {what} is"),
-        _ if count == total => format!("All {what}s are"),
-        _ if count == 1 => format!("1 of {total} {what}s is"),
-        _ => format!("{count} of {total} {what}s are"),
+        1 => format!("The {noun} is"),
+        _ if count == total => format!("All {noun}s are"),
+        _ if count == 1 => format!("1 of {total} {noun}s is"),
+        _ => format!("{count} of {total} {noun}s are"),
     }
 }
 

@@ -1,7 +1,7 @@
-//! `/live`: tells an open page that something changed; the page then asks for its main part.
+//! `/live`: server-sent events that make an open page fetch its main part again.
 //!
-//! A stream says only "look again". Its events carry a mark, which a page got with what it shows
-//! and a browser sends back when it connects again: what changed meanwhile is told at once.
+//! An event carries only a change marker. A page is rendered with the current marker, and the
+//! browser sends its latest one when it connects, so a missed change is reported immediately.
 //!
 //! A background tab has no stream. It polls `/live/counts` to keep its title and favicon current.
 
@@ -23,23 +23,23 @@ use super::{Pages, failed, heartbeats};
 use crate::api::{StreamPermit, Viewer};
 use crate::http::UNBUFFERED;
 
-/// Open pages at once; a further one must be reloaded by hand.
+/// The maximum number of concurrent streams. Further pages must be reloaded manually.
 pub(super) const STREAMS_MAX: usize = 256;
-/// Changes that come together are told together.
+/// Changes within this time produce one event.
 const QUIET: Duration = Duration::from_millis(150);
-/// A page is told at most this often.
+/// The minimum time between events on a stream.
 const EVERY: Duration = Duration::from_millis(500);
-/// Without a change, whether the session still lasts is looked at this often.
+/// How often an idle stream checks that its session is still valid.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// What the page shows already.
+/// The change marker that the page was rendered with.
 #[derive(Deserialize)]
 pub(super) struct Since {
     #[serde(default)]
     since: String,
 }
 
-/// As new as everything is now.
+/// The current change marker.
 pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
     let number = *ctx.changes().borrow();
     format!("{}-{number}", pages.boot)
@@ -78,9 +78,9 @@ struct Listening {
     headers: HeaderMap,
     project: Arc<Project>,
     changes: watch::Receiver<u64>,
-    /// What the page knows.
+    /// The latest marker that the page has.
     known: String,
-    /// Whether it was told of a change just now.
+    /// Whether an event was just sent.
     told: bool,
     ended: bool,
     _place: OwnedSemaphorePermit,
@@ -104,7 +104,7 @@ pub(super) async fn stream(
     Query(since): Query<Since>,
     headers: HeaderMap,
 ) -> Response {
-    let Ok(place) = pages.streams.clone().try_acquire_owned() else {
+    let Ok(global_permit) = pages.streams.clone().try_acquire_owned() else {
         let text = "too many live connections; reload this page to see updates";
         return failed(StatusCode::SERVICE_UNAVAILABLE, text);
     };
@@ -112,19 +112,19 @@ pub(super) async fn stream(
         Ok(permit) => permit,
         Err(error) => return failed(StatusCode::TOO_MANY_REQUESTS, &error.to_string()),
     };
-    let again = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    let listening = Listening {
-        known: again.map_or(since.since, str::to_owned),
+    let last_event_id = headers.get("last-event-id").and_then(|id| id.to_str().ok());
+    let state = Listening {
+        known: last_event_id.map_or(since.since, str::to_owned),
         project: ctx.project_settings(),
         changes: ctx.changes(),
         pages,
         headers,
         told: false,
         ended: false,
-        _place: place,
+        _place: global_permit,
         _permit: permit,
     };
-    let events = futures_util::stream::unfold(listening, next);
+    let events = futures_util::stream::unfold(state, next);
     let events = Sse::new(events).keep_alive(KeepAlive::default());
     (UNBUFFERED, events).into_response()
 }
@@ -145,14 +145,15 @@ async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listeni
                 let event = Event::default().event("ended").data("sign in again");
                 return (Ok(event), page);
             };
-            let now = mark(&page.pages, &ctx);
-            if now != page.known {
-                page.known.clone_from(&now);
+            let current = mark(&page.pages, &ctx);
+            if current != page.known {
+                page.known.clone_from(&current);
                 page.told = true;
-                let event = Event::default().event("changed").id(&now).data(now);
+                let event = Event::default().event("changed").id(&current).data(current);
                 return (Ok(event), page);
             }
-            // An error says that the engine stops: then the stream ends by its token.
+            // The channel closes when the engine stops. The cancellation token then ends the
+            // stream.
             let _ = tokio::time::timeout(LOOK_EVERY, page.changes.changed()).await;
             tokio::time::sleep(QUIET).await;
         }

@@ -1,13 +1,13 @@
-//! The dashboard: pages for people who signed in, rendered here, and told to look again when
-//! something changed.
+//! The dashboard: server-rendered pages for signed-in users, with live updates.
 //!
-//! A page works without scripts: links, forms, a reload. With them the page listens to `/live`,
-//! asks for its main part anew and changes what differs in place. Nothing is asked of another
-//! site, no script or style stands in a page, and what is secret is in none.
+//! Every page works without scripts. With them, it listens to `/live`, fetches its main part again
+//! and patches the differences in place. Pages load nothing from other sites, and contain no inline
+//! scripts, inline styles or secrets.
 //!
-//! Paths in the code are those of [`routes`]. Templates prefix them with the path of the public URL and
-//! the project (`{{ frame.base }}/agents`), or with the former alone for pages that belong to no project
-//! (`{{ frame.root }}/sign-in`). For redirects, [`project_path`] and [`finish`] add the prefixes.
+//! Paths in the code are those of [`routes`]. Templates prefix them with the path of the public URL
+//! and the project (`{{ frame.base }}/agents`), or with the former alone for pages that belong to
+//! no project (`{{ frame.root }}/sign-in`). For redirects, [`project_path`] and [`finish`] add the
+//! prefixes.
 
 use std::sync::Arc;
 
@@ -88,14 +88,14 @@ mod system_incidents;
 mod uptime;
 mod wall;
 
-/// A page asks for its main part alone by this header.
+/// The header that requests only a page's main part.
 const PART_HEADER: &str = "x-vigilmon-part";
-/// Pages take everything from here, and nobody else shows them.
+/// The content security policy: same-origin resources only, and no framing.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
                       connect-src 'self'; img-src 'self' data:; form-action 'self'; \
                       base-uri 'none'; frame-ancestors 'none'";
 
-/// What the pages share.
+/// The state shared by all page handlers.
 #[derive(Clone)]
 pub(super) struct Pages {
     gateway: Gateway,
@@ -104,13 +104,13 @@ pub(super) struct Pages {
     oidc: Option<OidcAccess>,
     ack_links: AckAccess,
     public_url: Arc<Url>,
-    /// What browsers have before the paths of the routes.
+    /// The path of the public URL, which prefixes all routes.
     base: BasePath,
     streams: Arc<Semaphore>,
     join_tokens: agents::JoinTokens,
-    /// Response times as they were drawn lately.
+    /// The cache of response time charts.
     charts: response_times::Charts,
-    /// Tells this run of the process from others.
+    /// A random ID that changes with each restart.
     boot: Arc<str>,
 }
 
@@ -170,11 +170,11 @@ pub(super) fn router(
         .with_state(pages)
 }
 
-/// Gives all answers what they have in common, and makes of the paths in them what browsers ask for.
+/// Renders error pages, prefixes redirects with the base path, and adds security and cache headers.
 async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
-    if let Some(refusal) = response.extensions_mut().remove::<Refusal>() {
-        let (head, body) = refusal.page(response.status(), &pages.base).into_parts();
+    if let Some(details) = response.extensions_mut().remove::<Refusal>() {
+        let (head, body) = details.page(response.status(), &pages.base).into_parts();
         *response.body_mut() = body;
         response.headers_mut().remove(CONTENT_LENGTH);
         response.headers_mut().extend(head.headers);
@@ -189,7 +189,7 @@ async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Res
     let fixed = [
         (CONTENT_SECURITY_POLICY, POLICY),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        // Not `no-referrer`: forms would then not say where they come from.
+        // With `no-referrer`, forms would not send their origin.
         (REFERRER_POLICY, "same-origin"),
         (
             HeaderName::from_static("cross-origin-opener-policy"),
@@ -209,7 +209,7 @@ async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Res
     response
 }
 
-/// What all pages show around their main part.
+/// The data for the layout around every page's main part.
 struct Frame {
     /// The prefix of pages that belong to no project: the path of the public URL.
     root: BasePath,
@@ -217,7 +217,7 @@ struct Frame {
     base: String,
     project: Arc<Project>,
     title: String,
-    /// The place in the navigation.
+    /// The active navigation item.
     here: &'static str,
     who: String,
     role: &'static str,
@@ -230,18 +230,18 @@ struct Frame {
     offers_setup: bool,
     /// The projects that the user can switch to.
     projects: switcher::ProjectList,
-    /// Open incidents.
+    /// The number of open incidents.
     open: usize,
-    /// How the heartbeats stand.
+    /// The number of heartbeats in each status.
     heartbeats: heartbeats::Counts,
     /// The number of monitors that are down, for the title and the favicon.
     down: usize,
-    /// What is shown is as new as this.
+    /// The change marker at the time of rendering.
     mark: String,
 }
 
 impl Frame {
-    /// To be made before anything else is read: what changes afterwards is told to the page.
+    /// Call this before reading any other data, so that every later change triggers a live update.
     fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
         let mark = live::mark(pages, ctx);
         let project = ctx.project_settings();
@@ -289,7 +289,7 @@ impl Frame {
     }
 }
 
-/// How a page is wanted: whole, or its main part if that differs from what is shown.
+/// Whether to render the whole page, or only its main part if that has changed.
 struct Wanted {
     part: bool,
     known: Option<String>,
@@ -308,7 +308,7 @@ impl<S: Sync> FromRequestParts<S> for Wanted {
 }
 
 impl Wanted {
-    /// Answers with the page, or with its main part.
+    /// Responds with the page or its main part.
     fn answer(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
         let counts = live::count_headers(frame.down, &frame.heartbeats);
         (counts, self.rendered(page, main)).into_response()
@@ -365,7 +365,7 @@ struct RefusedPage<'a> {
     hint: &'a str,
 }
 
-/// Why there is nothing else to see.
+/// The content of an error page.
 #[derive(Clone)]
 struct Refusal {
     title: String,
@@ -391,15 +391,15 @@ impl Refusal {
     }
 }
 
-/// A page that says why there is nothing else to see; [`finish`] makes it of this.
+/// An error response that [`finish`] renders as a page.
 fn refused(status: StatusCode, title: &str, text: &str, hint: &str) -> Response {
-    let refusal = Refusal {
+    let details = Refusal {
         title: title.to_owned(),
         text: text.to_owned(),
         hint: hint.to_owned(),
         project_path: String::new(),
     };
-    (status, Extension(refusal)).into_response()
+    (status, Extension(details)).into_response()
 }
 
 fn failed(status: StatusCode, text: &str) -> Response {
@@ -478,7 +478,7 @@ impl IntoResponse for PageError {
     }
 }
 
-/// To one of our own pages; [`finish`] makes its path that of the public URL.
+/// Redirects to a dashboard page. [`finish`] adds the base path.
 fn see_other(path: &str) -> Response {
     Redirect::to(path).into_response()
 }

@@ -39,17 +39,16 @@ mod layout;
 pub(super) mod preview;
 mod warnings;
 
-/// Results of a region whose times are drawn.
+/// The number of results in each region's bar chart.
 pub(super) const BARS: usize = 60;
-/// Results that are read at once, of all regions.
+/// The maximum number of results to read across all regions.
 const RESULTS_MAX: usize = 1000;
-/// How far back results are read at most.
+/// The maximum age of the results to read.
 const LOOK_BACK: Duration = Duration::from_hours(24);
-/// Different failures that are shown.
+/// The maximum number of distinct failures shown.
 const FAILURES: usize = 8;
-/// What the fact is called that would help.
+/// The label of the hint among a result's details.
 pub(super) const HINT: &str = "Hint";
-/// Incidents that are shown.
 const INCIDENTS: usize = 10;
 
 struct RegionRow {
@@ -121,7 +120,7 @@ struct MonitorPage {
     since: When,
     duration: When,
     why: String,
-    /// Whether nobody is told when it is down.
+    /// Whether no channel is notified when the monitor is down.
     unheard: bool,
     /// The open incident.
     incident: Option<String>,
@@ -145,7 +144,7 @@ struct MonitorPage {
     uptime: Vec<Figure>,
     regions: Vec<RegionRow>,
     response_times: Rendered,
-    /// How many results were looked at for failures.
+    /// How many results were searched for failures.
     checks: usize,
     failures: Vec<Failure>,
     incidents: Vec<IncidentRow>,
@@ -155,15 +154,15 @@ struct MonitorPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
-    Query(asked): Query<Asked>,
+    Query(query): Query<Asked>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "monitor", "Monitor");
     let monitor = ctx.monitor(&reference)?;
-    let response_times = pages.charts.of(&ctx, &monitor, &asked).await?;
+    let response_times = pages.charts.of(&ctx, &monitor, &query).await?;
     let page = shown(frame, &ctx, &monitor, response_times).await?;
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 async fn shown(
@@ -247,7 +246,7 @@ async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<
     let back = spec
         .interval
         .saturating_mul(u32::try_from(BARS).unwrap_or(u32::MAX));
-    // Some checks miss their slots, so look further back.
+    // Some scheduled checks are skipped, so look further back.
     let from = now - back.saturating_mul(2).min(LOOK_BACK);
     let limit = wanted.min(RESULTS_MAX);
     ctx.results(monitor, None, (from, Time::FAR_FUTURE), limit)
@@ -332,30 +331,30 @@ fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
     failures
 }
 
-pub(super) fn facts(seen: &Observation) -> Vec<(&'static str, String)> {
+pub(super) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
-    if !seen.hint.is_empty() {
-        facts.push((HINT, without_flags(&seen.hint)));
+    if !observation.hint.is_empty() {
+        facts.push((HINT, without_flags(&observation.hint)));
     }
-    if let Some(status) = seen.status_code {
+    if let Some(status) = observation.status_code {
         facts.push(("Status", status.to_string()));
     }
-    if !seen.address.is_empty() {
-        facts.push(("Address", seen.address.clone()));
+    if !observation.address.is_empty() {
+        facts.push(("Address", observation.address.clone()));
     }
     facts.extend(
-        seen.redirects
+        observation.redirects
             .iter()
             .map(|to| ("Redirected to", to.clone())),
     );
-    facts.extend(seen.assertions.iter().map(|one| ("Assertion", one.clone())));
-    if let Some(end) = seen.certificate_not_after {
+    facts.extend(observation.assertions.iter().map(|one| ("Assertion", one.clone())));
+    if let Some(end) = observation.certificate_not_after {
         facts.push(("Certificate expires", end.to_rfc3339()));
     }
     facts
 }
 
-/// The address of a monitor's page.
+/// The path of a monitor's page.
 pub(super) fn path(id: impl Display) -> String {
     format!("/monitors/{id}")
 }

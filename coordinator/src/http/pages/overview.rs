@@ -29,10 +29,10 @@ pub(super) const WORDS: [&str; 6] = ["down", "failing", "degraded", "unknown", "
 /// The rank of `up`. Lower ranks need attention.
 const HEALTHY: usize = 4;
 
-/// The number of monitors for each of [`WORDS`].
+/// The number of monitors for each of [`STATUSES`].
 type Counts = [usize; WORDS.len()];
 
-/// A monitor's index in [`WORDS`].
+/// A monitor's index in [`STATUSES`].
 pub(super) fn rank(summary: &StatusSummary) -> usize {
     match (summary.status, summary.failing) {
         (Status::Down, _) => 0,
@@ -51,7 +51,7 @@ struct OverviewPage {
     silences: Silences,
     system: SystemIncidents,
     verdict: (&'static str, String),
-    /// How the heartbeats stand, where there are any.
+    /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
     query: OverviewQuery,
     wall_link: String,
@@ -65,11 +65,10 @@ struct OverviewPage {
     notice: Option<Notice>,
 }
 
-/// The overview.
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
@@ -104,13 +103,13 @@ pub(super) async fn page(
         notice: Notice::read(&params),
         frame,
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 /// The page heading: the worst state, and how many monitors have it.
-pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
+pub(super) fn verdict(counts: &[usize], exist: usize, noun: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
-    let of = |count: usize| so_many(count, total, what);
+    let of = |count: usize| so_many(count, total, noun);
     let [down, failing, degraded, unknown, up, _] = counts else {
         return ("unknown", String::new());
     };

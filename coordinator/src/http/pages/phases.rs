@@ -1,5 +1,5 @@
-//! Where the time of checks went: drawn as SVG of attributes only, because pages allow no styles
-//! of their own.
+//! SVG charts of check phases and recent results. They use only attributes, because the content
+//! security policy forbids inline styles.
 
 use std::time::Duration;
 
@@ -10,21 +10,19 @@ use vigilmon_common::time::Time;
 use super::format::measured;
 use super::monitor::BARS;
 
-/// The width of a drawing, in its own units.
+/// The width of a chart, in SVG units.
 const WIDTH: f64 = 600.0;
-/// The height of the drawing of many results.
+/// The height of a bar chart, in SVG units.
 const HEIGHT: f64 = 28.0;
-/// The lowest bar, so that a fast result is seen.
+/// Keeps the bar of a fast result visible.
 const LOWEST: f64 = 3.0;
 
 /// The phases of one check.
 pub(super) struct Timing {
-    /// Each phase: its word, how long it took, and where it is drawn.
     pub(super) phases: Vec<Phase>,
     pub(super) total: String,
 }
 
-/// One phase.
 pub(super) struct Phase {
     pub(super) word: &'static str,
     pub(super) class: &'static str,
@@ -34,7 +32,7 @@ pub(super) struct Phase {
 }
 
 impl Timing {
-    /// Drawn so that `longest` is the whole width.
+    /// Scales the phases so that `longest` fills the width.
     pub(super) fn of(result: &CheckResult, longest: Duration) -> Self {
         let phases = &result.phases;
         let all = [
@@ -65,10 +63,10 @@ impl Timing {
     }
 }
 
-/// The last results of a region or pings of a heartbeat, oldest first, a bar each.
+/// A bar chart of a region's recent results or a heartbeat's recent pings, oldest first.
 pub(super) struct Bars {
     pub(super) bars: Vec<Bar>,
-    /// In words, for whoever cannot see them.
+    /// The text alternative for screen readers.
     pub(super) label: String,
 }
 
@@ -82,7 +80,7 @@ pub(super) struct Bar {
 }
 
 impl Bars {
-    /// Of results, newest first, so that `longest` is the whole height.
+    /// Charts `results`, which are newest first. `longest` fills the height.
     pub(super) fn of(results: &[&CheckResult], longest: Duration) -> Self {
         let failed = results.iter().take(BARS).filter(|r| r.outcome.is_down());
         let (all, failed) = (results.len().min(BARS), failed.count());
@@ -92,7 +90,7 @@ impl Bars {
             let took = measured(result.took);
             Drawn {
                 class: result.outcome.kind().as_str(),
-                // A failure is as high as the drawing: what is fast and wrong must be seen.
+                // Failures get the full height, so that fast ones are visible too.
                 height: match result.outcome.is_down() {
                     true => 1.0,
                     false => share(result.took, longest),
@@ -106,7 +104,7 @@ impl Bars {
         )
     }
 
-    /// Of anything, newest first.
+    /// Lays out values that are ordered newest first.
     pub(super) fn drawn(all: impl Iterator<Item = Drawn>, label: String) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "at most BARS")]
         let step = WIDTH / BARS as f64;
@@ -128,15 +126,15 @@ impl Bars {
     }
 }
 
-/// What a bar shows.
+/// The data of one bar.
 pub(super) struct Drawn {
     pub(super) class: &'static str,
-    /// A share of the whole.
+    /// A fraction of the chart's height, from 0 to 1.
     pub(super) height: f64,
     pub(super) title: String,
 }
 
-/// `2026-03-01 10:02:03 UTC`, for titles, which no script makes local.
+/// Formats a time as `2026-03-01 10:02:03 UTC`, for tooltips, which scripts do not localize.
 pub(super) fn utc(at: Time) -> String {
     let mut text = at.to_rfc3339().replace('T', " ");
     text.truncate(19);

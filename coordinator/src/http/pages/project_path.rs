@@ -73,7 +73,7 @@ fn add_prefix(response: &mut Response, prefix: String) {
     if let Some(Ok(to)) = to.map(|path| HeaderValue::from_str(&format!("{prefix}{path}"))) {
         headers.insert(LOCATION, to);
     }
-    if let Some(refusal) = response.extensions_mut().get_mut::<Refusal>() {
-        refusal.project_path = prefix;
+    if let Some(details) = response.extensions_mut().get_mut::<Refusal>() {
+        details.project_path = prefix;
     }
 }

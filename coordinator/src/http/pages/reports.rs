@@ -230,7 +230,7 @@ pub(super) async fn redirect(_: Viewer) -> Response {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> PageResult {
     let now = ctx.now();
@@ -259,7 +259,7 @@ pub(super) async fn page(
     });
     if let Some(response) = version
         .as_deref()
-        .and_then(|it| wanted.unchanged(&frame, it))
+        .and_then(|it| render_mode.unchanged(&frame, it))
     {
         return Ok(response);
     }
@@ -304,8 +304,8 @@ pub(super) async fn page(
         pager,
         view,
     };
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
-    Ok(wanted.versioned(response, version.as_deref()))
+    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    Ok(render_mode.versioned(response, version.as_deref()))
 }
 
 /// All matching rows, exactly as `vigilmon uptime --month MONTH -o csv` prints them.

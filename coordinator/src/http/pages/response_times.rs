@@ -1,11 +1,11 @@
-//! A monitor's response times over minutes to three months: a small chart for each region, all on one
-//! scale, and the same values as a table.
+//! A monitor's response times over up to 90 days: one chart per region on a shared scale, and a
+//! table of the same values.
 //!
-//! The charts are SVG of attributes only, and complete without scripts. Five regions in one drawing would be
-//! ten lines that only their colours tell apart; in drawings of their own they need none.
+//! The SVG charts need no styles or scripts. Separate charts avoid many lines that differ only in
+//! color.
 //!
-//! An open page is rendered anew with every result that comes. What is drawn here reads the disk, so it is cached
-//! for a minute, or a few seconds for the period of recent checks.
+//! An open page is rendered again for every new result, and the charts read from disk. They are
+//! therefore cached for a minute, or a few seconds for the recent period.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -27,23 +27,22 @@ use super::format::{When, measured};
 use super::uptime::SPANS;
 use crate::api::{self, ApiError, Viewer};
 
-/// The width of a chart, in its own units.
+/// The width of a chart, in SVG units.
 const WIDTH: i64 = 1000;
-/// The height of a chart, in its own units.
+/// The height of a chart, in SVG units.
 const HEIGHT: i64 = 200;
-/// The least width of an outage: of 90 days, ten minutes would be a tenth of a unit.
+/// The minimum width of an outage. Over 90 days, ten minutes would be a tenth of a unit.
 const OUTAGE_WIDTH: i64 = 3;
-/// Most lines across a chart, above that of zero.
+/// The maximum number of grid lines above zero.
 const LINES: u64 = 4;
-/// Incidents that are looked at, the newest first.
+/// How many of the latest incidents are searched for outages.
 const INCIDENTS: usize = 500;
-/// How long a chart is shown before its monitor's results are read again.
 const KEPT: Duration = Duration::from_mins(1);
 const KEPT_RECENT: Duration = Duration::from_secs(5);
-/// Charts that are kept, of at most some 60 kB each.
+/// The maximum number of cached charts, each up to about 60 kB.
 const CHARTS: usize = 64;
 
-/// A span that can be chosen, one of [`LATELY`]: its word in the page's address, and its length.
+/// An entry of [`LATELY`]: its `span` parameter and its length.
 type Period = (&'static str, Duration);
 
 /// The `span` parameter of the period that has about one point per check.
@@ -52,7 +51,7 @@ const RECENT_POINTS: u32 = 60;
 /// The shortest [`RECENT`] period, which otherwise starts when the monitor was created. The five
 /// labels of the axis are then different minutes.
 const RECENT_MIN: Duration = Duration::from_mins(4);
-/// Incidents that are looked at for [`RECENT`].
+/// The incident limit for [`RECENT`].
 const RECENT_INCIDENTS: usize = 20;
 /// Younger monitors show [`RECENT`] by default, because a chart of 24 hours would be mostly empty.
 const YOUNG: Duration = Duration::from_hours(6);
@@ -87,11 +86,11 @@ fn recent_span(interval: Duration, created_at: Time, now: Time) -> SteppedSpan {
     }
 }
 
-/// A part of the page as it was rendered.
+/// An HTML fragment.
 #[derive(Clone)]
 pub(super) struct Rendered(Arc<str>);
 
-/// A template rendered it.
+/// The template has already escaped the content.
 impl HtmlSafe for Rendered {}
 
 impl std::fmt::Display for Rendered {
@@ -100,10 +99,10 @@ impl std::fmt::Display for Rendered {
     }
 }
 
-/// A monitor, and the word of a span.
+/// A monitor and a period name.
 type Key = (MonitorId, &'static str);
 
-/// Charts that were rendered lately, and when.
+/// The cache of rendered charts, with their render times.
 #[derive(Clone, Default)]
 pub(super) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
 
@@ -117,8 +116,8 @@ fn lifetime(period: &str) -> Duration {
 impl Charts {
     fn get(&self, key: Key, now: Time) -> Option<Rendered> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A clock that was set back must not keep one for longer.
-        all.retain(|(_, word), (made, _)| (*made..*made + lifetime(word)).contains(&now));
+        // Also drop entries from the future, in case the clock was set back.
+        all.retain(|(_, word), (rendered_at, _)| (*rendered_at..*rendered_at + lifetime(word)).contains(&now));
         all.get(&key).map(|(_, rendered)| rendered.clone())
     }
 
@@ -129,15 +128,15 @@ impl Charts {
         }
     }
 
-    /// The response times of a monitor over the span that is wanted.
+    /// Renders a monitor's response times for the requested period, or returns them from the cache.
     pub(super) async fn of(
         &self,
         ctx: &Viewer,
         monitor: &Monitor,
-        asked: &Asked,
+        query: &Asked,
     ) -> api::Result<Rendered> {
         let now = ctx.now();
-        let (word, span, incidents) = match asked.period(now.since(monitor.created_at)) {
+        let (word, span, incidents) = match query.period(now.since(monitor.created_at)) {
             Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS),
             None => {
                 let span = recent_span(monitor.spec.interval, monitor.created_at, now);
@@ -145,8 +144,8 @@ impl Charts {
             }
         };
         let key = (monitor.id, word);
-        if let Some(known) = self.get(key, now) {
-            return Ok(known);
+        if let Some(cached) = self.get(key, now) {
+            return Ok(cached);
         }
         let points = ctx.response_times(monitor, span).await?;
         let incidents = ctx
@@ -169,7 +168,7 @@ impl Charts {
         let rendered = chart.render();
         let rendered = rendered.map_err(|e| ApiError::Internal(e.to_string()))?;
         let rendered = Rendered(rendered.into());
-        // The form leads here before the first result: that empty chart must not stay for a minute.
+        // A new monitor's page opens before the first result. Do not cache that empty chart.
         if now.since(monitor.created_at) >= KEPT {
             self.put(key, now, &rendered);
         }
@@ -177,8 +176,8 @@ impl Charts {
     }
 }
 
-/// When a monitor was down as a region saw it: what counts as down for its uptime, and what was down only
-/// there.
+/// A monitor's downtime in one region: the outages that count for uptime, plus that region's
+/// regional incidents.
 fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
     let mut down = Spans::default();
     let mut add = |from, to: Option<Time>| {
@@ -189,7 +188,7 @@ fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
         for outage in outages(incident) {
             add(outage.from, outage.to);
         }
-        // In which regions one began that widened later is not stored.
+        // The initial regions of an incident that later became global are not stored.
         if incident.scope == Scope::Regional && incident.named.contains(region) {
             add(incident.started_at, incident.ended_at);
         }
@@ -201,37 +200,37 @@ fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
 #[template(path = "pages/response_times.html")]
 struct Part {
     periods: Vec<(&'static str, &'static str, bool)>,
-    /// The heights of the lines across, from the top.
+    /// The labels of the grid lines, from the top.
     scale: Vec<String>,
-    /// The lines themselves.
+    /// The SVG path of the grid lines.
     lines: String,
-    /// What the time axis says, at equal distances: HTML of digits and fixed words.
+    /// The evenly spaced labels of the time axis, as HTML without user input.
     axis: Vec<String>,
-    /// The width of what tells a value to who points at it.
+    /// The width of a point's hover area.
     column: i64,
     charts: Vec<Chart>,
     rows: Vec<Row>,
 }
 
-/// The drawing of a region.
+/// The chart of one region.
 struct Chart {
     region: String,
     median: String,
     p95: String,
-    /// Each as the `d` of a path.
+    /// This and the two lines are SVG path data.
     outages: String,
     median_line: String,
     p95_line: String,
     values: Vec<Value>,
 }
 
-/// What is said of a point to who points at it.
+/// The tooltip of a point.
 struct Value {
     x: i64,
     title: String,
 }
 
-/// A point in the table, with what each region has of it.
+/// A table row, with one cell per region.
 struct Row {
     at: String,
     cells: Vec<String>,
@@ -252,7 +251,7 @@ impl Part {
             span,
             end: span.points().last().unwrap_or(span.from) + span.step,
             top: step * u32::try_from(count).unwrap_or(u32::MAX),
-            // Of a monitor that is checked more rarely than points come, most of these are empty.
+            // If the check interval exceeds the step, most points are empty.
             reach: span.step.max(interval * 2),
         };
         let line = |n: u64| {
@@ -279,7 +278,7 @@ impl Part {
     }
 }
 
-/// Where things are drawn.
+/// Maps times and durations to chart coordinates.
 struct Drawing {
     span: SteppedSpan,
     end: Time,
@@ -319,8 +318,8 @@ impl Drawing {
         }
     }
 
-    /// A line through all points that have a value, open where there are none. The marks of uptime do not
-    /// matter: agents check on while the coordinator is away, and deliver their results later.
+    /// The path through all points that have a value, with gaps where data is missing. Coordinator
+    /// downtime is not a gap, because agents keep checking and send their results later.
     fn line(&self, points: &[(Time, &Summary)], value: fn(&Summary) -> Option<Duration>) -> String {
         let mut line = String::new();
         let mut last: Option<Time> = None;
@@ -328,7 +327,7 @@ impl Drawing {
             let Some(took) = value(summary) else { continue };
             let (x, y) = (self.x(*at + self.span.step / 2), self.y(took));
             let joined = last.is_some_and(|last| at.since(last) <= self.reach);
-            // A line begins where its first point does, not in the middle: one without a neighbour is seen.
+            // Start at the point's left edge, so that an isolated point is visible.
             let _ = match joined {
                 true => write!(line, " {x} {y}"),
                 false => write!(line, "M{} {y}L{x} {y}", self.x(*at)),
@@ -338,7 +337,7 @@ impl Drawing {
         line
     }
 
-    /// Bars, each wide enough to be seen, that do not overlap.
+    /// The path of the outage bars, which have a minimum width and do not overlap.
     fn outages(&self, down: &Spans) -> String {
         let shown = Span {
             from: self.span.from,
@@ -358,7 +357,7 @@ impl Drawing {
         path
     }
 
-    /// Five moments at equal distances.
+    /// Five evenly spaced time labels.
     fn axis(&self) -> Vec<String> {
         let whole = self.end.since(self.span.from);
         let moment = |n: u32| self.span.from + whole * n / 4;
@@ -371,7 +370,7 @@ impl Drawing {
     }
 }
 
-/// The table: all points that anything was observed in, the newest first.
+/// The table rows for all points with data, newest first.
 fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec<Row> {
     let row = |at: Time| {
         let of = |region: &Region| points.get(&(region.clone(), at));
@@ -389,7 +388,7 @@ fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec
     rows
 }
 
-/// `84 ms, p95 212 ms`, and what failed.
+/// Such as `84 ms, p95 212 ms`, followed by the number of failures.
 fn said(summary: &Summary) -> String {
     let all = summary.up + summary.degraded + summary.down;
     let times = summary.median().zip(summary.p95());
@@ -402,7 +401,7 @@ fn said(summary: &Summary) -> String {
     }
 }
 
-/// The distance of lines across, and how many there are: round numbers, with `longest` below the last.
+/// The spacing and number of grid lines. They are at round values and cover `longest`.
 fn scale(longest: Duration) -> (Duration, u64) {
     let millis = u64::try_from(longest.as_micros().div_ceil(1000)).unwrap_or(u64::MAX);
     let magnitudes = (0..16).map(|power| 10_u64.pow(power));
@@ -412,19 +411,20 @@ fn scale(longest: Duration) -> (Duration, u64) {
     (Duration::from_millis(step), millis.div_ceil(step).max(1))
 }
 
-/// What stands beside a line: `0`, `50 ms`, `1.5 s`.
+/// The label of a grid line: `0`, `50 ms`, `1.5 s`.
 fn height(step: Duration, n: u64) -> String {
     let millis = u64::try_from(step.as_millis()).unwrap_or(u64::MAX) * n;
     match millis {
         0 => "0".to_owned(),
         1..1000 => format!("{millis} ms"),
         _ if millis.is_multiple_of(1000) => format!("{} s", millis / 1000),
-        // Steps are round: one digit is all that is left.
+        // Steps are round, so one decimal is exact.
         _ => format!("{}.{} s", millis / 1000, millis % 1000 / 100),
     }
 }
 
-/// When a point begins, as fine as it is long; in UTC, since no script makes titles local.
+/// Formats a point's start with the precision of `step`. It uses UTC, because scripts do not
+/// localize tooltips.
 fn when(at: Time, step: Duration) -> String {
     let iso = at.to_rfc3339();
     let has_seconds = !step.as_secs().is_multiple_of(60);

@@ -1,4 +1,5 @@
-//! Routing: which messages go where, and who would hear of a given monitor or heartbeat.
+//! The routing page: lists the routes, and explains which channels a monitor or heartbeat would
+//! notify.
 
 use askama::Template;
 use axum::Form;
@@ -21,14 +22,14 @@ use crate::api::{self, Editor, Resources, Viewer};
 
 pub(super) mod form;
 
-/// Where routes are listed.
+/// The path of the route list.
 const LIST: &str = "/alerts/routing";
-/// Names of monitors and heartbeats that are offered while one is typed.
+/// The maximum number of monitor and heartbeat names for autocompletion.
 const OFFERED_MAX: usize = 200;
-/// Names that are listed of those that nobody hears of.
+/// The maximum number of unrouted monitors and heartbeats to list.
 const UNHEARD_MAX: usize = 10;
 
-/// Of what is to be said who hears of it.
+/// Selects the monitor or heartbeat whose routing is explained.
 #[derive(Deserialize)]
 pub(super) struct Asked {
     #[serde(default)]
@@ -43,7 +44,7 @@ struct Row {
     steps: Vec<String>,
 }
 
-/// Who hears of the incidents of one scope.
+/// The notified channels and non-matching routes for one incident scope or warning.
 struct Heading {
     what: String,
     heard: Vec<HeardRow>,
@@ -65,25 +66,24 @@ struct RoutingPage {
     silences: Silences,
     rows: Vec<Row>,
     has_channels: bool,
-    /// Names of which nobody hears, and how many more.
+    /// The names of unrouted monitors and heartbeats, and the number omitted.
     unheard: (Vec<String>, usize),
     of: String,
     offered: Vec<String>,
-    /// Or that there is no such monitor.
+    /// An error if the monitor does not exist.
     explained: Option<Result<Vec<Heading>, String>>,
     down_ancestors: Vec<v1::AncestorIncident>,
 }
 
-/// The routes.
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
-    Query(asked): Query<Asked>,
+    render_mode: Wanted,
+    Query(query): Query<Asked>,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
     let routing = ctx.effective_routing();
-    let (of, explained) = match asked.of.trim() {
+    let (of, explained) = match query.of.trim() {
         "" => (String::new(), None),
         of => match api::route::explanations(&ctx, of, &routing) {
             Ok((name, incidents, warnings)) => {
@@ -118,7 +118,7 @@ pub(super) async fn page(
         down_ancestors,
     };
     drop(directory);
-    wanted.answer(&page.frame, &page, &page.as_main())
+    render_mode.answer(&page.frame, &page, &page.as_main())
 }
 
 /// The warnings about channels and events that the routes leave out.
@@ -154,7 +154,7 @@ fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
         ("only ", list(&route.events)),
         ("", list(&route.scopes)),
     ];
-    let takes = matchers.into_iter().filter(|(_, text)| !text.is_empty());
+    let conditions = matchers.into_iter().filter(|(_, text)| !text.is_empty());
     let step = |step: &vigilmon_common::notify::channel::Step| {
         let to = channels(&step.to, routing);
         format!("after {}: {to}", duration::format(step.after))
@@ -162,7 +162,7 @@ fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
     Row {
         id: route.id.to_string(),
         name: route.name.to_string(),
-        takes: takes
+        takes: conditions
             .map(|(before, text)| format!("{before}{text}"))
             .collect(),
         to: channels(&route.to, routing),
@@ -195,9 +195,9 @@ fn channels(ids: &[ChannelId], routing: &Routing) -> String {
 }
 
 fn heading(one: &Explanation, routing: &Routing) -> Heading {
-    let passed = one.passed.iter().map(|passed| {
-        let because = passed.because.iter().map(|because| because.text.clone());
-        let route = routing.routes.get(&passed.route);
+    let unmatched = one.passed.iter().map(|unmatched| {
+        let because = unmatched.because.iter().map(|because| because.text.clone());
+        let route = routing.routes.get(&unmatched.route);
         let name = route.map_or_else(String::new, |route| route.name.to_string());
         (name, because.collect::<Vec<_>>().join("; "))
     });
@@ -209,28 +209,28 @@ fn heading(one: &Explanation, routing: &Routing) -> Heading {
         heard: one
             .heard
             .iter()
-            .map(|heard| heard_row(heard, routing))
+            .map(|recipient| heard_row(recipient, routing))
             .collect(),
-        passed: passed.collect(),
+        passed: unmatched.collect(),
     }
 }
 
-fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
+fn heard_row(recipient: &Heard, routing: &Routing) -> HeardRow {
     let route = |id| {
         let route = routing.routes.get(id);
         route.map_or_else(String::new, |route| route.name.to_string())
     };
-    let by = heard.by.iter().map(|by| match by {
+    let by = recipient.by.iter().map(|by| match by {
         By::Route(id) => format!("route {}", route(id)),
         By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
         By::Notify => "listed under Notify channels".to_owned(),
         By::Default => "no routes exist, so every channel is notified".to_owned(),
     });
     let mut why = by.collect::<Vec<_>>().join(", ");
-    if !heard.events.is_empty() {
-        why.push_str(&format!("; {} only", heard.events.join(", ")));
+    if !recipient.events.is_empty() {
+        why.push_str(&format!("; {} only", recipient.events.join(", ")));
     }
-    let (when, unless) = match heard.after {
+    let (when, unless) = match recipient.after {
         None => ("immediately".to_owned(), ""),
         Some(after) => (
             format!("after {}", duration::format(after)),
@@ -238,12 +238,12 @@ fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
         ),
     };
     HeardRow {
-        channel: channel(heard.channel, routing),
+        channel: channel(recipient.channel, routing),
         when,
         why: why + unless,
         off: routing
             .channels
-            .get(&heard.channel)
+            .get(&recipient.channel)
             .and_then(|channel| channel.disabled.clone()),
     }
 }
@@ -252,9 +252,9 @@ fn heard_row(heard: &Heard, routing: &Routing) -> HeardRow {
 pub(super) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,
-    Form(given): Form<Sure>,
+    Form(form): Form<Sure>,
 ) -> PageResult {
-    if !given.is_given() {
+    if !form.is_given() {
         return Ok(unconfirmed("route"));
     }
     let request = request!(DeleteRouteRequest { r#ref: reference });

@@ -1,7 +1,7 @@
-//! Schedules in words: `every 25 hours`, `every day at 02:00, Europe/Berlin`.
+//! Describes schedules in English: `every 25 hours`, `every day at 02:00, Europe/Berlin`.
 //!
-//! Common forms of cron expressions are put into words; any other is shown as it was written,
-//! rather than explained wrongly.
+//! Only common cron patterns are described. Others are shown verbatim, to avoid a wrong
+//! description.
 
 use std::time::Duration;
 
@@ -19,7 +19,6 @@ const DAYS: [&str; 7] = [
     "Saturday",
 ];
 
-/// A schedule in words.
 pub(super) fn words(schedule: &Schedule) -> String {
     match schedule {
         Schedule::Every(every) => format!("every {}", period(*every)),
@@ -33,7 +32,7 @@ pub(super) fn words(schedule: &Schedule) -> String {
     }
 }
 
-/// The expression as it was written, where words say it otherwise.
+/// The cron expression, unless the description already contains it.
 pub(super) fn expression(schedule: &Schedule) -> Option<&str> {
     match schedule {
         Schedule::Every(_) => None,
@@ -44,7 +43,7 @@ pub(super) fn expression(schedule: &Schedule) -> Option<&str> {
     }
 }
 
-/// How much later a ping may come: `10m`, `none`.
+/// Formats a grace period: `10m`, `none`.
 pub(super) fn grace(grace: Duration) -> String {
     match grace.is_zero() {
         true => "none".to_owned(),
@@ -52,7 +51,7 @@ pub(super) fn grace(grace: Duration) -> String {
     }
 }
 
-/// `25 hours`, `minute`; of more than one unit as users write it: `1h30m`.
+/// Formats an interval in one unit (`25 hours`, `minute`), or else in duration syntax (`1m30s`).
 fn period(every: Duration) -> String {
     let whole = |(word, seconds): (&str, u64)| {
         let count = every.as_secs() / seconds;
@@ -74,13 +73,13 @@ fn period(every: Duration) -> String {
         .unwrap_or_else(|| duration::format(every))
 }
 
-/// The common forms; `None` for any other.
+/// Describes a common cron pattern. `None` for any other.
 fn times(expression: &str) -> Option<String> {
     let fields: Vec<&str> = expression.split_whitespace().collect();
     let [minute, hour, day, "*", weekday] = fields.as_slice() else {
         return None;
     };
-    // A step as long as its field names the first value alone.
+    // A step that spans the field's range matches only its first value.
     let minute = if *minute == "*/60" { "0" } else { minute };
     let hour = if *hour == "*/24" { "0" } else { hour };
     match (minute, hour, *day, *weekday) {
@@ -108,7 +107,7 @@ fn times(expression: &str) -> Option<String> {
     }
 }
 
-/// `*/5`, where it divides the whole: else the last gap is shorter than the others.
+/// Parses `*/5` if the step divides `whole`. Otherwise the last interval would be shorter.
 fn step(field: &str, whole: u8) -> Option<u8> {
     let count = number(field.strip_prefix("*/")?, whole)?;
     (count > 1 && whole.is_multiple_of(count)).then_some(count)

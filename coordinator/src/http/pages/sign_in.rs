@@ -1,8 +1,8 @@
 //! Signing in with a password, a token or a single-use link, and signing out.
 //!
-//! Opening a link only shows a button, which the page's script presses: programs that look at
-//! links in mails and chats would use it up otherwise. Any tenant can create a link, so the script
-//! does not replace an existing session with one for a project other than `default`.
+//! Opening a link only shows a button, which the page's script presses. Otherwise, link scanners in
+//! email and chat would consume it. Any tenant can create a link, so the script does not replace an
+//! existing session with one for a project other than `default`.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -25,10 +25,9 @@ use crate::api::access::account::{LinkRequest, Rejection, Rejections};
 use crate::api::access::session::TokenRejected;
 use crate::http::Peer;
 
-/// How another link is made.
 const ANOTHER: &str = "Run `vigilmon sign-in` to get a new link, or sign in with an API token.";
 
-/// Where to go after the sign-in.
+/// The redirect target after sign-in.
 #[derive(Deserialize)]
 pub(super) struct Back {
     #[serde(default)]
@@ -135,7 +134,7 @@ fn by_token(pages: &Pages, peer: IpAddr, headers: &HeaderMap, token: &str, to: &
     }
 }
 
-/// Shows the button that follows a link, if the link is good.
+/// Shows the sign-in button for a valid link, without consuming the link.
 pub(super) async fn link(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
@@ -168,7 +167,7 @@ fn has_session(pages: &Pages, headers: &HeaderMap) -> bool {
     user(pages, headers).is_some() || account::signed_in(pages, headers).is_some()
 }
 
-/// Follows a link.
+/// Consumes a sign-in link and starts a session.
 pub(super) async fn by_link(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
@@ -185,7 +184,6 @@ pub(super) async fn by_link(
     }
 }
 
-/// Signs out.
 pub(super) async fn out(
     State(pages): State<Pages>,
     Query(back): Query<Back>,

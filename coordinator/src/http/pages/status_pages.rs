@@ -1,4 +1,4 @@
-//! Status pages as editors see them: which there are and how each stands. Their readers see them at `/status/SLUG`,
+//! The dashboard's list of status pages and their states. Visitors see the pages at `/status/SLUG`
 //! without signing in.
 
 use std::fmt::Display;
@@ -17,19 +17,19 @@ pub(super) mod form;
 pub(super) mod one;
 pub(super) mod subscribers;
 
-/// Where they are listed.
+/// The path of the list.
 const LIST: &str = "/publish/pages";
 
 /// A status page in the list, and on its own page.
 struct Row {
     path: String,
     title: String,
-    /// Where its readers find it.
+    /// The public URL.
     url: String,
     status: &'static str,
     has_open_notice: bool,
     is_private: bool,
-    /// How much it shows, and how much of that is down.
+    /// A summary such as `12 entries, 1 down`.
     entries: String,
 }
 
@@ -58,8 +58,7 @@ struct StatusPagesPage {
     rows: Vec<Row>,
 }
 
-/// The list.
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> Response {
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status pages");
     let all: Vec<Arc<PublicPage>> = {
         let directory = ctx.resources();
@@ -68,7 +67,7 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
     let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&ctx, one)).collect();
     rows.sort_by(|a, b| a.title.cmp(&b.title));
     let page = StatusPagesPage { frame, rows };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    render_mode.answer(&page.frame, &page, &page.as_main())
 }
 
 /// `12 entries, 1 down`.
@@ -86,7 +85,7 @@ fn entries(statuses: &[PublicStatus]) -> String {
     text
 }
 
-/// The address at which a page is managed.
+/// The dashboard path of a status page.
 fn path(id: impl Display) -> String {
     format!("{LIST}/{id}")
 }

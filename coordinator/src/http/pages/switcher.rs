@@ -75,7 +75,7 @@ pub(super) async fn redirect(State(pages): State<Pages>, headers: HeaderMap) -> 
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     Query(search): Query<Search>,
 ) -> Response {
     let text = search.q.trim().to_lowercase();
@@ -84,5 +84,5 @@ pub(super) async fn page(
         found: ProjectList::matching(&ctx, &text, LIST_MAX),
         text,
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    render_mode.answer(&page.frame, &page, &page.as_main())
 }

@@ -7,19 +7,19 @@ use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 use super::format::lasting;
 use crate::api::UptimeLately;
 
-/// The spans of [`LATELY`] for people.
+/// The labels of the periods in [`LATELY`].
 pub(super) const SPANS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
 /// The index of the period that lists show by default. In 30 days, a night's outage is still
 /// visible and a minute's does not dominate.
 pub(super) const LISTED: usize = 2;
-/// Where nothing was observed.
+/// Shown if nothing was observed.
 const NONE: &str = "–";
 
-/// The uptime of a span.
+/// The uptime over one period.
 pub(super) struct Figure {
     pub(super) span: &'static str,
     pub(super) uptime: String,
-    /// How much of the span was observed, where that is not all.
+    /// The observed share of the period, if it is below 100%.
     pub(super) observed: Option<Percent>,
     /// The time in maintenance windows, if there was any.
     pub(super) maintenance: Option<String>,
@@ -50,7 +50,7 @@ impl Figure {
     }
 }
 
-/// The uptime of each span.
+/// The uptime for each period.
 pub(super) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
     let uptimes = uptimes.into_iter().flatten();
     SPANS.into_iter().zip(uptimes).map(Figure::of).collect()
@@ -59,7 +59,7 @@ pub(super) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
 /// The uptime in a row of a list.
 pub(super) struct Listed {
     pub(super) uptime: String,
-    /// What all spans say.
+    /// The tooltip, which lists all periods.
     pub(super) title: String,
 }
 

@@ -104,7 +104,7 @@ impl WallPage {
 pub(super) async fn page(
     AppState(pages): AppState<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "wall", "Wall display");
@@ -141,7 +141,7 @@ pub(super) async fn page(
         }
     };
     add_details(&ctx, &mut page.cards).await?;
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 fn entries<'a>(

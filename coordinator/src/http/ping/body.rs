@@ -1,7 +1,7 @@
-//! Ping bodies: the beginning and the end are held in memory, and the middle is discarded.
+//! Reads ping bodies, keeping the beginning and the end and discarding the middle.
 //!
-//! A ping counts whatever its body is, and whatever becomes of it: too long, too slow, cut off by a
-//! client that went away. So nothing here fails; what was read is what there is.
+//! A ping counts even if its body is too long, too slow or cut off. Reading therefore never fails,
+//! and returns what was received.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -14,29 +14,28 @@ use hyper::body::Body;
 use tokio::time::sleep;
 use vigilmon_common::heartbeat::BODY_KEPT_MAX;
 
-/// How long a body may take from the head of its request: so long a deadline may wait for a ping.
+/// The time allowed for the body after the headers. A ping can delay a heartbeat deadline by this
+/// long.
 pub(super) const BODY_WITHIN: Duration = Duration::from_secs(5);
-/// So much of a body is read, so that clients which send without looking get their answer; then
-/// the connection ends.
+/// The connection is closed after this many bytes. The limit is high, because some clients read the
+/// response only after sending everything.
 pub(super) const BODY_READ_MAX: u64 = 16 << 20;
 
 /// How much of a body's beginning is held, in bytes. This is more than is stored, so that most
 /// reports that contain a log can be parsed completely.
 pub(super) const REPORT_MAX: usize = 64 << 10;
 
-/// What came of a body.
 #[derive(Debug, Default, Eq, PartialEq)]
 pub(super) struct Read {
     /// The first [`REPORT_MAX`] bytes, followed by the last [`BODY_KEPT_MAX`] bytes of the rest.
     pub(super) held: Bytes,
-    /// How much of it was read.
+    /// The number of bytes read.
     pub(super) size: u64,
-    /// Whether that was all of it.
+    /// Whether the body was read to its end.
     pub(super) whole: bool,
 }
 
-/// Reads a body until its end or its bounds, or until no more of it is there and `ended` says that
-/// none will be.
+/// Reads a body until it ends, a limit is reached, or `ended` resolves and no data is ready.
 pub(super) async fn read<B>(body: B, ended: impl Future<Output = ()>) -> Read
 where
     B: Body<Data = Bytes> + Unpin,
@@ -48,25 +47,25 @@ where
         end.extend(&rest[rest.len().saturating_sub(BODY_KEPT_MAX)..]);
         end.drain(..end.len().saturating_sub(BODY_KEPT_MAX));
     };
-    let (size, whole) = parts(body, ended, keep).await;
+    let (size, is_complete) = parts(body, ended, keep).await;
     start.extend(end);
     Read {
         held: start.into(),
         size,
-        whole,
+        whole: is_complete,
     }
 }
 
-/// Reads a body as far, and keeps nothing; whether that was all of it.
+/// Discards a body within the same limits. Returns whether its end was reached.
 pub(super) async fn let_go<B>(body: B, ended: impl Future<Output = ()>) -> bool
 where
     B: Body<Data = Bytes> + Unpin,
 {
-    let (_, whole) = parts(body, ended, |_| {}).await;
-    whole
+    let (_, is_complete) = parts(body, ended, |_| {}).await;
+    is_complete
 }
 
-/// Hands on what comes; how much that was, and whether it was all.
+/// Passes each chunk to the callback. Returns the number of bytes and whether the end was reached.
 async fn parts<B>(
     mut body: B,
     ended: impl Future<Output = ()>,
@@ -78,11 +77,11 @@ where
     if body.is_end_stream() {
         return (0, true);
     }
-    let (ended, too_long) = (pin!(ended), pin!(sleep(BODY_WITHIN)));
-    let mut enough = select(ended, too_long);
+    let (ended, deadline) = (pin!(ended), pin!(sleep(BODY_WITHIN)));
+    let mut stop = select(ended, deadline);
     let mut size = 0;
-    let whole = loop {
-        let Either::Left((next, _)) = select(body.frame(), &mut enough).await else {
+    let is_complete = loop {
+        let Either::Left((next, _)) = select(body.frame(), &mut stop).await else {
             break false;
         };
         let frame = match next {
@@ -99,7 +98,7 @@ where
             break false;
         }
     };
-    (size, whole)
+    (size, is_complete)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! A ping that was read, so that it can be forwarded more than once.
+//! Buffers a ping, so that it can be forwarded more than once.
 
 use axum::extract::Request;
 use bytes::Bytes;
@@ -18,7 +18,7 @@ pub(crate) struct BufferedPing {
 }
 
 impl BufferedPing {
-    /// Reads the body within the bounds of any ping.
+    /// Reads the body with the usual limits for pings.
     pub(crate) async fn read(request: Request, client: &Client) -> Self {
         let (mut head, body) = request.into_parts();
         let read = body::read(body, client.ended()).await;

@@ -1,4 +1,4 @@
-//! What the URL of a ping says: whose ping it is, what it says, and of which run.
+//! Parses the path of a ping URL into a heartbeat reference and a signal.
 //!
 //! ```text
 //! /ping/{token}[/{signal}]    /api/heartbeat/{token}…    /api/heartbeats/{token}…
@@ -6,12 +6,12 @@
 //! signal: start | fail | log | 0…255    ?rid=RUN    ?create=1 (by slug)
 //! ```
 //!
-//! `/api/push/{token}` and `/p/{project key}/{slug}` are the same, as Uptime Kuma and Cronitor have
-//! them: there only the host and the secret change.
+//! `/api/push/{token}` and `/p/{project key}/{slug}` are aliases for Uptime Kuma and Cronitor, so
+//! that migrated jobs change only the host and the secret.
 //!
-//! URLs are put together from variables and pasted from elsewhere, and a ping lost for that is a false
-//! alarm. So parts without content count for nothing, wherever they stand, and neither do blanks, line
-//! ends and quotes around a part. Tokens have a minimum length, so none of them is `s`.
+//! URLs are often built from variables or pasted, and a lost ping causes a false alert. Empty
+//! segments are therefore ignored, as are white space and quotes around a segment. Tokens have a
+//! minimum length, so `s` is never a token.
 
 use std::borrow::Cow;
 
@@ -19,10 +19,10 @@ use percent_encoding::percent_decode_str;
 use vigilmon_common::heartbeat::{GENERATED_TOKEN_LEN, Signal, is_pasted, is_ping_token};
 use vigilmon_common::name::composed;
 
-/// What the keys of projects begin with.
+/// The prefix of project ping keys.
 const KEY_PREFIX: &str = "pk_";
 
-/// A request for a ping URL.
+/// The parsed path of a ping URL.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Call<'a> {
     pub(super) whose: Whose<'a>,
@@ -32,33 +32,32 @@ pub(super) struct Call<'a> {
     pub(super) is_kuma: bool,
 }
 
-/// Whose ping it is.
+/// How the path identifies its heartbeat.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Whose<'a> {
-    /// Of the heartbeat with this token.
     Token(Cow<'a, str>),
-    /// Of the heartbeat with this slug in the project with this key.
+    /// A project's ping key and a heartbeat's slug.
     Slug {
         key: Cow<'a, str>,
         slug: Cow<'a, str>,
     },
-    /// Of none that could exist.
+    /// The token is malformed, or a segment is missing.
     Nobody,
 }
 
-/// What the path says of the job, behind whose ping it is.
+/// The optional signal at the end of the path.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Ending {
-    /// Nothing: the query or the body may, and otherwise it did well.
+    /// The query or the body may set the signal. The default is success.
     Silent,
-    /// This, whatever else the request says.
+    /// Overrides the query and the body.
     Says(Signal),
-    /// None of those that mean something.
+    /// Not a valid signal.
     Malformed,
 }
 
 impl<'a> Call<'a> {
-    /// Reads the path of a URL; `None` where it is none of pings.
+    /// `None` if the path is not a ping URL.
     pub(super) fn read(path: &'a str) -> Option<Self> {
         let mut parts = path.split('/').filter(|part| !part.is_empty());
         let first = parts.next()?;
@@ -72,9 +71,9 @@ impl<'a> Call<'a> {
         match first {
             "ping" if rest.next_if(|part| part == "s").is_some() => Some(Self::by_slug(rest)),
             "ping" | "api" => {
-                // Without anything behind it, it is the page of that name, if there is ever one.
-                let is_call = rest.peek().is_some() || path.ends_with('/');
-                is_call.then(|| Self::by_token(rest, is_push))
+                // The bare path is reserved for a future page of that name.
+                let is_ping = rest.peek().is_some() || path.ends_with('/');
+                is_ping.then(|| Self::by_token(rest, is_push))
             }
             "p" => {
                 let is_key = rest.peek().is_some_and(|key| key.starts_with(KEY_PREFIX));
@@ -90,21 +89,21 @@ impl<'a> Call<'a> {
             && token
                 .as_ref()
                 .is_some_and(|it| it.len() != GENERATED_TOKEN_LEN);
-        let whose = token.map_or(Whose::Nobody, Whose::Token);
+        let heartbeat = token.map_or(Whose::Nobody, Whose::Token);
         Self {
-            whose,
+            whose: heartbeat,
             is_kuma,
             ending: Ending::read(parts),
         }
     }
 
     fn by_slug(mut parts: impl Iterator<Item = Cow<'a, str>>) -> Self {
-        let whose = match (parts.next(), parts.next()) {
+        let heartbeat = match (parts.next(), parts.next()) {
             (Some(key), Some(slug)) => Whose::Slug { key, slug },
             _ => Whose::Nobody,
         };
         Self {
-            whose,
+            whose: heartbeat,
             is_kuma: false,
             ending: Ending::read(parts),
         }
@@ -121,8 +120,7 @@ impl Ending {
     }
 }
 
-/// A part of a path as it was meant: decoded, without what came along when it was copied, and
-/// composed, however the accents of a slug were typed.
+/// Percent-decodes a segment, trims paste artifacts and normalizes Unicode.
 fn clean(part: &str) -> Cow<'_, str> {
     match percent_decode_str(part).decode_utf8_lossy() {
         Cow::Borrowed(part) => composed(part.trim_matches(is_pasted)),
@@ -130,7 +128,7 @@ fn clean(part: &str) -> Cow<'_, str> {
     }
 }
 
-/// Whether a query asks for a heartbeat that does not exist to be made.
+/// Whether the query requests that a missing heartbeat be created.
 pub(super) fn asks_to_create(query: &str) -> bool {
     query.split('&').any(|pair| pair == "create=1")
 }
@@ -221,8 +219,8 @@ mod tests {
             "/ping/s/pk_1/störung",
             "/ping/s/pk_1/sto%CC%88rung/start",
         ] {
-            let whose = Call::read(path).unwrap().whose;
-            assert_eq!(whose, by_slug("störung"), "{path}");
+            let heartbeat = Call::read(path).unwrap().whose;
+            assert_eq!(heartbeat, by_slug("störung"), "{path}");
         }
         for path in ["//ping//s//pk_1//nightly%0D", "/ping/s/%22pk_1/nightly%22/"] {
             assert_eq!(

@@ -1,7 +1,6 @@
-//! What goes on over a connection: when a request last began, or a part of an answer was taken.
+//! Tracks when a connection last started a request or made progress on a response.
 //!
-//! Bytes alone do not show it: an HTTP/2 client that asks for nothing, or takes no answer, may
-//! still say every so often that it is there.
+//! Bytes are not enough, because an idle or stalled HTTP/2 client may still send keepalives.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,18 +12,18 @@ use hyper::body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 use vigilmon_runtime::clock::by_timers;
 
-/// The steps of a connection: requests that began, parts of answers that were taken, and their ends.
+/// The time of a connection's last request start, response frame or response end.
 #[derive(Clone)]
 pub(super) struct Activity(Arc<Inner>);
 
 struct Inner {
     accepted: Instant,
-    /// In milliseconds from then on; zero before the first step.
+    /// Milliseconds since `accepted`. Zero before the first request.
     last: AtomicU64,
 }
 
 impl Activity {
-    /// A connection was accepted.
+    /// Starts tracking a connection that was just accepted.
     pub(super) fn new() -> Self {
         Self(Arc::new(Inner {
             accepted: by_timers(),
@@ -32,28 +31,26 @@ impl Activity {
         }))
     }
 
-    /// There was a step now.
+    /// Records activity at the current time.
     pub(super) fn step(&self) {
         let after = self.0.accepted.elapsed().as_millis();
         let after = u64::try_from(after).unwrap_or(u64::MAX).max(1);
         self.0.last.store(after, Ordering::Relaxed);
     }
 
-    /// When it was accepted.
     pub(super) fn accepted(&self) -> Instant {
         self.0.accepted
     }
 
-    /// Whether a request has begun.
     pub(super) fn is_any(&self) -> bool {
         self.0.last.load(Ordering::Relaxed) > 0
     }
 
-    /// Waits until there was no step for so long.
-    pub(super) async fn quiet(&self, long: Duration) {
+    /// Waits until there has been no activity for `duration`.
+    pub(super) async fn quiet(&self, duration: Duration) {
         loop {
             let last = Duration::from_millis(self.0.last.load(Ordering::Relaxed));
-            let until = self.0.accepted + last + long;
+            let until = self.0.accepted + last + duration;
             if until <= by_timers() {
                 return;
             }
@@ -62,7 +59,7 @@ impl Activity {
     }
 }
 
-/// The body of an answer, whose parts are steps.
+/// A response body that records each frame as activity.
 pub(super) struct TrackedBody<B> {
     inner: B,
     activity: Activity,

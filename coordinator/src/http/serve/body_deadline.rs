@@ -1,5 +1,5 @@
-//! The body of a request, which has only so much time: who sends a byte now and again is not silent,
-//! and would hold its place for as long as it likes.
+//! A deadline for request bodies. A client that trickles bytes is never idle, and could otherwise
+//! hold its connection indefinitely.
 
 use std::io;
 use std::pin::Pin;
@@ -13,24 +13,23 @@ use vigilmon_runtime::clock::by_timers;
 
 use super::BODY_WITHIN;
 
-/// See the module.
 pub(super) struct BodyDeadline {
     inner: Incoming,
     until: Instant,
-    /// Made when the body is waited for; most are there at once.
+    /// Created lazily, because most bodies are available immediately.
     alarm: Option<Pin<Box<Sleep>>>,
-    /// Those that were cut off.
+    /// Counts the bodies that timed out.
     late: Counter,
 }
 
 impl BodyDeadline {
-    /// Of a request whose head was just read.
-    pub(super) fn new(inner: Incoming, late: Counter) -> Self {
+    /// Starts the deadline. Call this right after reading the headers.
+    pub(super) fn new(inner: Incoming, timeouts: Counter) -> Self {
         Self {
             inner,
             until: by_timers() + BODY_WITHIN,
             alarm: None,
-            late,
+            late: timeouts,
         }
     }
 
@@ -55,10 +54,10 @@ impl Body for BodyDeadline {
             return Poll::Ready(frame.map(|frame| frame.map_err(io::Error::other)));
         }
         let until = self.until;
-        let alarm = self
+        let timer = self
             .alarm
             .get_or_insert_with(|| Box::pin(sleep_until(until)));
-        ready!(alarm.as_mut().poll(context));
+        ready!(timer.as_mut().poll(context));
         self.cut_off()
     }
 

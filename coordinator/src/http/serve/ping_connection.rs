@@ -1,13 +1,12 @@
-//! A connection whose other end may go away while a ping of it is being taken, or fall silent.
+//! A stream wrapper that lets pings outlive a client's disconnect, and enforces idle timeouts.
 //!
-//! A server commonly drops what it does for a client that closes its side. A page nobody waits for
-//! may be dropped; a ping that was sent is one, whether its client waits for the answer or not. So
-//! while pings are under way the end of what comes is told to them alone, who then wait for no more
-//! of a body. The connection hears of it when their answers are there: who closed only that half,
-//! as old tools do, gets them.
+//! The server normally cancels a request when its client closes the connection, but a ping must
+//! count even then. While pings are in flight, only they are notified of the end of the stream, and
+//! stop waiting for their bodies. The server sees it once the responses are ready, so a client that
+//! only half-closed still receives them.
 //!
-//! Who sends nothing and takes nothing for too long has a place that others wait for: reading and
-//! writing then fail. Until the first request it may not even trickle.
+//! Reads and writes fail after too long without I/O, which frees the connection slot. Before the
+//! first request, trickled bytes do not extend the timeout.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -24,7 +23,7 @@ use super::activity::Activity;
 use super::{HEAD_WITHIN, IDLE_MAX};
 use crate::metrics::HttpMetrics;
 
-/// The pings of a connection that are under way.
+/// The in-flight pings of a connection.
 #[derive(Clone, Default)]
 pub(in crate::http) struct UnderWay(Arc<Inner>);
 
@@ -34,11 +33,11 @@ struct Inner {
     ended: Notify,
 }
 
-/// One ping that is under way, until it is dropped.
+/// A guard that marks one ping as in flight.
 pub(in crate::http) struct Ping(UnderWay);
 
 impl UnderWay {
-    /// The head of a ping was read.
+    /// Registers a ping whose headers were read.
     pub(in crate::http) fn begin(&self) -> Ping {
         self.0.pings.fetch_add(1, Ordering::Relaxed);
         Ping(self.clone())
@@ -50,7 +49,7 @@ impl UnderWay {
 }
 
 impl Ping {
-    /// Waits until nothing more comes over its connection.
+    /// Waits until the client stops sending.
     pub(in crate::http) async fn ended(&self) {
         self.0.0.ended.notified().await;
     }
@@ -62,28 +61,27 @@ impl Drop for Ping {
     }
 }
 
-/// See the module.
 pub(super) struct PingConnection<S> {
     inner: S,
     under_way: UnderWay,
     activity: Activity,
     counters: Arc<HttpMetrics>,
-    /// When a byte last came or went.
+    /// When a byte was last read or written.
     last: Instant,
-    /// Wakes whoever waits here; never later than it is too late.
+    /// Fires no later than the current deadline.
     alarm: Pin<Box<Sleep>>,
 }
 
 impl<S> PingConnection<S> {
     pub(super) fn new(
         inner: S,
-        under_way: UnderWay,
+        active_pings: UnderWay,
         (activity, counters): (Activity, Arc<HttpMetrics>),
     ) -> Self {
         let accepted = activity.accepted();
         Self {
             inner,
-            under_way,
+            under_way: active_pings,
             activity,
             counters,
             last: accepted,
@@ -91,7 +89,7 @@ impl<S> PingConnection<S> {
         }
     }
 
-    /// Waits beside the stream, until it is too late for it.
+    /// Polls the timeout while the stream is pending.
     fn poll_late(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
         loop {
             let (until, counter) = match self.activity.is_any() {
@@ -107,28 +105,28 @@ impl<S> PingConnection<S> {
         }
     }
 
-    /// What became of writing, unless it waits for too long.
+    /// Returns the result of a write, or a timeout error if it has been pending for too long.
     fn in_time<T>(
         &mut self,
-        done: Poll<io::Result<T>>,
+        result: Poll<io::Result<T>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if done.is_pending() {
+        if result.is_pending() {
             return self.poll_late(context).map(Err);
         }
-        done
+        result
     }
 
-    /// The same, where bytes go.
+    /// Like `with_timeout`, but also records written bytes as I/O.
     fn written(
         &mut self,
-        done: Poll<io::Result<usize>>,
+        result: Poll<io::Result<usize>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<usize>> {
-        if matches!(done, Poll::Ready(Ok(1..))) {
+        if matches!(result, Poll::Ready(Ok(1..))) {
             self.last = by_timers();
         }
-        self.in_time(done, context)
+        self.in_time(result, context)
     }
 }
 
@@ -148,7 +146,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for PingConnection<S> {
         let ended = read.is_err() || (into.filled().len() == before && into.remaining() > 0);
         if ended && self.under_way.is_any() {
             self.under_way.0.ended.notify_one();
-            // Who reads here makes the answer too: when that is there it is woken, and reads again.
+            // The reading task also produces the response. It is woken then, and reads again.
             return Poll::Pending;
         }
         Poll::Ready(read)
@@ -161,18 +159,18 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for PingConnection<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let done = Pin::new(&mut self.inner).poll_write(context, bytes);
-        self.written(done, context)
+        let result = Pin::new(&mut self.inner).poll_write(context, bytes);
+        self.written(result, context)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let done = Pin::new(&mut self.inner).poll_flush(context);
-        self.in_time(done, context)
+        let result = Pin::new(&mut self.inner).poll_flush(context);
+        self.in_time(result, context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let done = Pin::new(&mut self.inner).poll_shutdown(context);
-        self.in_time(done, context)
+        let result = Pin::new(&mut self.inner).poll_shutdown(context);
+        self.in_time(result, context)
     }
 
     fn poll_write_vectored(
@@ -180,8 +178,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for PingConnection<S> {
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let done = Pin::new(&mut self.inner).poll_write_vectored(context, parts);
-        self.written(done, context)
+        let result = Pin::new(&mut self.inner).poll_write_vectored(context, parts);
+        self.written(result, context)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -198,11 +196,11 @@ mod tests {
 
     #[tokio::test]
     async fn the_end_is_heard_when_no_ping_is_under_way() {
-        let under_way = UnderWay::default();
+        let active_pings = UnderWay::default();
         let patience = (Activity::new(), Arc::default());
-        let mut connection = PingConnection::new(&b"ab"[..], under_way.clone(), patience);
+        let mut connection = PingConnection::new(&b"ab"[..], active_pings.clone(), patience);
         let mut two = [0; 2];
-        let ping = under_way.begin();
+        let ping = active_pings.begin();
         connection.read_exact(&mut two).await.unwrap();
         assert_eq!(&two, b"ab", "what comes is heard at once");
         let mut rest = Vec::new();

@@ -1,4 +1,4 @@
-//! Clients that are in no hurry, and such as never will be.
+//! The HTTP server's timeouts and limits, with slow and stalled clients.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! A badge: a small picture for pages elsewhere that says how one entry stands.
+//! Renders embeddable SVG badges for the entries of a status page.
 
 use askama::Template;
 use unicode_width::UnicodeWidthStr;
@@ -9,9 +9,9 @@ use super::page::colour;
 use super::view::Entry;
 use crate::texts::Texts;
 
-/// Room on both sides of a text.
+/// The padding on each side of a text, in pixels.
 const MARGIN: usize = 6;
-/// How wide a column of text is, in tenths of a pixel; the picture stretches its text to what comes of it.
+/// The width of a character column, in tenths of a pixel. The SVG stretches its text to fit.
 const COLUMN: usize = 68;
 
 #[derive(Template)]
@@ -25,7 +25,7 @@ struct Badge<'a> {
     width: usize,
 }
 
-/// How an entry stands, or its uptime where that is asked for.
+/// A badge with the entry's status, or with `uptime` if that is set.
 pub(super) fn badge(
     entry: &Entry,
     texts: &'static Texts,

@@ -1,9 +1,9 @@
-//! The rendered documents of each status page.
+//! Caches the rendered documents of each status page, because an outage causes a traffic spike.
 //!
-//! A page is rendered when something on it changed, at most a minute late for what time alone changes, and
-//! served from memory: an outage brings everybody at once. The engine's counter of changes grows with each
-//! group of results, so it only says when to look again ([`PublicPages::current`]). It does not
-//! grow when a maintenance window starts or ends, so a rendered page also expires at that time.
+//! A page is rendered again when its content changes, and after a minute for time-dependent values.
+//! The engine's change counter grows with each batch of results, so it only triggers revalidation
+//! ([`PublicPages::current`]). It does not grow when a maintenance window starts or ends, so a
+//! rendered page also expires at that time.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +23,7 @@ use super::{PublicPages, badge, feed, page};
 use crate::api::access::status_page::{PublicPage, Standing};
 use crate::texts::Texts;
 
-/// What time alone changes, such as the uptime of a day, is shown at most so late.
+/// How stale time-dependent values, such as today's uptime, may be.
 const FRESH: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
@@ -33,21 +33,21 @@ pub(super) struct Cache {
     marks: AtomicU64,
 }
 
-/// A page as it was when something on it changed last.
+/// A snapshot of a page, with lazily rendered documents.
 pub(super) struct Rendered {
     one: Arc<PublicPage>,
     standing: Vec<Option<Standing>>,
     pub(super) mark: String,
     view: View,
-    /// When it was made, by the monotonic clock.
+    /// The monotonic time of the snapshot.
     at: Duration,
     /// The next start or end of a maintenance window.
     pub(super) expires_at: Option<Time>,
     /// Reveals a window that was created and ended since then, which only the feed and uptime show.
     maintenance_version: u64,
-    /// The engine's counter when it was last found to be as it is.
+    /// The engine's change counter at the last revalidation.
     seen: AtomicU64,
-    /// Below the path of the dashboard, and at a host of its own.
+    /// One for `/status/SLUG` and one for the custom domain.
     html: [OnceLock<Option<Document>>; 2],
     summary: OnceLock<Option<Document>>,
     feed: OnceLock<Option<Document>>,
@@ -64,20 +64,20 @@ impl Cache {
 }
 
 impl PublicPages {
-    /// The page as it stands now.
-    pub(super) fn current(&self, one: &Arc<PublicPage>) -> Arc<Rendered> {
+    /// The page's snapshot, rebuilt if it is stale.
+    pub(super) fn current(&self, public: &Arc<PublicPage>) -> Arc<Rendered> {
         let inner = &self.0;
-        let change = *inner.access.changes(one).borrow();
+        let change = *inner.access.changes(public).borrow();
         let now = inner.access.clock().monotonic();
         let wall_time = inner.access.clock().now();
-        let maintenance_version = inner.access.maintenance_version(one);
-        let id = one.page.id;
+        let maintenance_version = inner.access.maintenance_version(public);
+        let id = public.page.id;
         let mut all = inner
             .cache
             .rendered
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, one));
+        let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, public));
         let last = last.filter(|last| last.expires_at.is_none_or(|at| wall_time < at));
         let is_fresh = |last: &&Arc<Rendered>| {
             now.saturating_sub(last.at) < FRESH && last.maintenance_version == maintenance_version
@@ -88,8 +88,8 @@ impl PublicPages {
             return Arc::clone(last);
         }
         // The windows are read first, so that the expiry is never later than a change of a status.
-        let windows = inner.access.windows(one);
-        let standing = inner.access.standing(one);
+        let windows = inner.access.windows(public);
+        let standing = inner.access.standing(public);
         let last = last.filter(|last| last.standing == standing && last.view.windows == windows);
         if let Some(last) = last.filter(is_fresh) {
             last.seen.store(change, Ordering::Relaxed);
@@ -97,7 +97,7 @@ impl PublicPages {
         }
         let boundaries = windows.iter().flat_map(|it| [it.starts_at, it.ends_at]);
         let expires_at = boundaries.filter(|at| *at > wall_time).min();
-        let view = View::of(one, &standing, windows, &inner.access);
+        let view = View::of(public, &standing, windows, &inner.access);
         let last = last.filter(|last| last.view.completed_windows == view.completed_windows);
         let mark = match last {
             Some(last) => last.mark.clone(),
@@ -110,7 +110,7 @@ impl PublicPages {
             view,
             expires_at,
             maintenance_version,
-            one: Arc::clone(one),
+            one: Arc::clone(public),
             standing,
             mark,
             at: now,

@@ -1,4 +1,4 @@
-//! A document that is served from memory: as it is and compressed, with a tag that changes when it does.
+//! Serves a document from memory, with gzip compression and an `ETag`.
 
 use std::io::Write;
 
@@ -13,8 +13,7 @@ use flate2::write::GzEncoder;
 
 use crate::http::entity_tag;
 
-/// Proxies and browsers may show it for so long without asking: readers in a crowd share one answer, and
-/// nobody sees an old one for long.
+/// Lets proxies and browsers absorb a traffic spike without serving stale content for long.
 pub(super) const CACHING: HeaderValue = HeaderValue::from_static("public, max-age=2");
 
 pub(super) struct Document {
@@ -22,7 +21,7 @@ pub(super) struct Document {
     text: Bytes,
     packed: Bytes,
     tag: HeaderValue,
-    /// Headers of its own.
+    /// Additional response headers.
     pub(super) headers: HeaderMap,
 }
 
@@ -30,13 +29,13 @@ impl Document {
     pub(super) fn new(kind: &'static str, text: String) -> Self {
         // Weak: the same whether or not it is compressed.
         let tag = format!("W/{}", entity_tag(&text));
-        let mut packed = GzEncoder::new(Vec::new(), Compression::default());
-        let packed = packed
+        let mut gzipped = GzEncoder::new(Vec::new(), Compression::default());
+        let gzipped = gzipped
             .write_all(text.as_bytes())
-            .and_then(|()| packed.finish());
+            .and_then(|()| gzipped.finish());
         Self {
             kind,
-            packed: packed.unwrap_or_default().into(),
+            packed: gzipped.unwrap_or_default().into(),
             text: text.into(),
             tag: HeaderValue::from_str(&tag).expect("it has hexadecimal digits only"),
             headers: HeaderMap::new(),
@@ -49,8 +48,8 @@ impl Document {
         Self::new(kind, text.replace(is_forbidden, "\u{fffd}"))
     }
 
-    pub(super) fn answer(&self, asked: &HeaderMap) -> Response {
-        let known = asked.get_all(IF_NONE_MATCH).iter();
+    pub(super) fn answer(&self, request_headers: &HeaderMap) -> Response {
+        let known = request_headers.get_all(IF_NONE_MATCH).iter();
         let mut known = known
             .filter_map(|tags| tags.to_str().ok())
             .flat_map(|tags| tags.split(','));
@@ -58,7 +57,7 @@ impl Document {
         let own = opaque(self.tag.to_str().unwrap_or_default());
         let mut response = match known.any(|tag| opaque(tag) == own) {
             true => StatusCode::NOT_MODIFIED.into_response(),
-            false => self.whole(takes_gzip(asked)),
+            false => self.whole(takes_gzip(request_headers)),
         };
         let headers = response.headers_mut();
         headers.insert(ETAG, self.tag.clone());
@@ -68,18 +67,18 @@ impl Document {
         response
     }
 
-    fn whole(&self, packed: bool) -> Response {
+    fn whole(&self, gzipped: bool) -> Response {
         let kind = [(CONTENT_TYPE, self.kind)];
-        match packed && !self.packed.is_empty() {
+        match gzipped && !self.packed.is_empty() {
             true => (kind, [(CONTENT_ENCODING, "gzip")], self.packed.clone()).into_response(),
             false => (kind, self.text.clone()).into_response(),
         }
     }
 }
 
-fn takes_gzip(asked: &HeaderMap) -> bool {
-    let given = asked.get_all(ACCEPT_ENCODING).iter();
-    let mut codings = given
+fn takes_gzip(request_headers: &HeaderMap) -> bool {
+    let values = request_headers.get_all(ACCEPT_ENCODING).iter();
+    let mut codings = values
         .filter_map(|codings| codings.to_str().ok())
         .flat_map(|codings| codings.split(','));
     codings.any(|coding| {
@@ -100,15 +99,15 @@ mod tests {
     #[test]
     fn who_takes_gzip_gets_it() {
         let document = Document::new("text/plain", "a".repeat(1000));
-        for (given, packed) in [
+        for (values, gzipped) in [
             ("gzip, deflate, br", true),
             ("br;q=1.0, GZIP;q=0.5", true),
             ("gzip;q=0", false),
             ("identity", false),
         ] {
-            let answer = document.answer(&asked(ACCEPT_ENCODING, given));
+            let answer = document.answer(&asked(ACCEPT_ENCODING, values));
             let is_packed = answer.headers().contains_key(CONTENT_ENCODING);
-            assert_eq!(is_packed, packed, "{given}");
+            assert_eq!(is_packed, gzipped, "{values}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The feed of a page, and what it says to machines.
+//! Renders the Atom feed and the JSON summary of a status page.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::api::access::status_page::PublicPage;
 use crate::texts::{Texts, utc};
 use crate::token;
 
-/// Most entries of a feed.
+/// The maximum number of feed entries.
 const ITEMS_MAX: usize = 100;
 /// Characters of a post that are repeated in the title of its entry.
 const TITLE_MAX: usize = 200;
@@ -44,10 +44,10 @@ struct Item {
 
 /// Posts, the start and end of each outage, and the announcement and end of each maintenance window,
 /// newest first.
-pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document> {
-    let page = &one.page;
+pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Document> {
+    let page = &public.page;
     let texts = Texts::of(page.language);
-    let posts = one.posts.iter().map(|post| of_post(post, texts, page.id));
+    let posts = public.posts.iter().map(|post| of_post(post, texts, page.id));
     // A monitor that is listed twice would otherwise produce duplicate IDs.
     let mut seen = HashSet::new();
     let outages = view
@@ -75,14 +75,15 @@ pub(super) fn feed(one: &PublicPage, view: &View, url: &str) -> Option<Document>
     Some(Document::xml(kind, &feed.render().ok()?))
 }
 
-/// The same whatever the page is called and at whichever host: readers know by it what they have seen.
-fn id(page: StatusPageId, what: &str) -> String {
-    format!("urn:uuid:{}", uuid(page, what))
+/// An entry ID that is independent of the page's name and host, because feed readers deduplicate by
+/// it.
+fn id(page: StatusPageId, key: &str) -> String {
+    format!("urn:uuid:{}", uuid(page, key))
 }
 
-fn uuid(page: StatusPageId, what: &str) -> String {
-    let digest = token::digest(&format!("{page} {what}"));
-    let half = std::array::from_fn(|place| digest[place]);
+fn uuid(page: StatusPageId, key: &str) -> String {
+    let digest = token::digest(&format!("{page} {key}"));
+    let half = std::array::from_fn(|index| digest[index]);
     StatusPageId::from_digest(half).to_string()
 }
 
@@ -121,7 +122,6 @@ fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     announced.chain(completed).collect()
 }
 
-/// What belongs to a page, below its URL.
 fn below(url: &str, path: &str) -> String {
     format!("{}/{path}", url.trim_end_matches('/'))
 }
@@ -145,7 +145,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     let periods = &entry.daily.periods;
     let mut items = Vec::new();
     let skipped = periods.len().saturating_sub(ITEMS_MAX);
-    for (place, period) in periods.iter().enumerate().skip(skipped) {
+    for (index, period) in periods.iter().enumerate().skip(skipped) {
         let item = |event: &str, at, (title, text)| Item {
             at,
             id: id(
@@ -162,7 +162,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
             texts.outage_started(&entry.label, &utc(from)),
         ));
         if let Some(to) = period.to {
-            let length = Span { from, to }.length() + downtime_before(period, &periods[..place]);
+            let length = Span { from, to }.length() + downtime_before(period, &periods[..index]);
             let update = match period.is_interrupted {
                 true => texts.outage_interrupted(&entry.label, &utc(to), length),
                 false => texts.outage_ended(&entry.label, &utc(to), length),
@@ -219,10 +219,10 @@ struct PostOf<'a> {
 }
 
 /// The page as JSON.
-pub(super) fn summary(one: &PublicPage, view: &View) -> Option<Document> {
-    let texts = Texts::of(one.page.language);
+pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
+    let texts = Texts::of(public.page.language);
     let windows = view.windows.iter().map(|window| WindowOf {
-        id: uuid(one.page.id, &window_update(window, "scheduled")),
+        id: uuid(public.page.id, &window_update(window, "scheduled")),
         status: match window.starts_at <= view.now {
             true => "in_progress",
             false => "scheduled",
@@ -233,10 +233,10 @@ pub(super) fn summary(one: &PublicPage, view: &View) -> Option<Document> {
         affected: &window.affected,
     });
     let summary = Summary {
-        title: &one.page.title,
+        title: &public.page.title,
         status: view.status.as_str(),
         entries: view.entries.iter().map(EntryOf::from).collect(),
-        posts: one.posts.iter().rev().map(PostOf::from).collect(),
+        posts: public.posts.iter().rev().map(PostOf::from).collect(),
         maintenance: windows.collect(),
     };
     let text = serde_json::to_string(&summary).ok()?;

@@ -1,4 +1,4 @@
-//! `…/live`: tells an open page that something on it changed; it then asks for the page anew.
+//! `…/live`: server-sent events that make an open status page refresh when it changes.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use super::{PublicPages, parameter};
 use crate::api::access::status_page::PublicPage;
 use crate::http::UNBUFFERED;
 
-/// Changes that come together are told together.
+/// Changes within this time produce one event.
 const QUIET: Duration = Duration::from_millis(200);
-/// After so many seconds a page that found no place asks by itself.
+/// Sent when the stream limit is reached. The page then polls instead.
 const AGAIN_AFTER: &str = "30";
 
 struct Reader {
     pages: PublicPages,
-    /// Its id, which stays when the page is renamed.
+    /// The page's ID, which survives a rename.
     page: String,
-    /// The mark of what it shows.
+    /// The latest change marker that the client has.
     known: String,
     /// The page's password when the stream was opened. The stream ends when it changes.
     password: Option<PasswordHash>,
@@ -33,18 +33,18 @@ struct Reader {
 }
 
 /// The stream of one reader.
-pub(super) fn stream(pages: &PublicPages, one: &Arc<PublicPage>, uri: &Uri) -> Response {
-    let Ok(place) = Arc::clone(&pages.0.streams).try_acquire_owned() else {
-        let again = [(RETRY_AFTER, AGAIN_AFTER)];
-        return (StatusCode::SERVICE_UNAVAILABLE, again).into_response();
+pub(super) fn stream(pages: &PublicPages, public: &Arc<PublicPage>, uri: &Uri) -> Response {
+    let Ok(permit) = Arc::clone(&pages.0.streams).try_acquire_owned() else {
+        let retry_after = [(RETRY_AFTER, AGAIN_AFTER)];
+        return (StatusCode::SERVICE_UNAVAILABLE, retry_after).into_response();
     };
     let reader = Reader {
         known: parameter(uri, "since").unwrap_or_default(),
-        page: one.page.id.to_string(),
-        password: one.page.password.clone(),
-        changes: pages.0.access.changes(one),
+        page: public.page.id.to_string(),
+        password: public.page.password.clone(),
+        changes: pages.0.access.changes(public),
         pages: pages.clone(),
-        _place: place,
+        _place: permit,
     };
     let events = futures_util::stream::unfold(reader, next);
     let events = Sse::new(events).keep_alive(KeepAlive::default());
@@ -56,15 +56,15 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
     stop.run_until_cancelled_owned(async move {
         loop {
             reader.changes.mark_unchanged();
-            let one = reader.pages.0.access.find(&reader.page);
-            if one
+            let public = reader.pages.0.access.find(&reader.page);
+            if public
                 .as_ref()
-                .is_some_and(|one| one.page.password != reader.password)
+                .is_some_and(|public| public.page.password != reader.password)
             {
                 return None;
             }
-            // That a page is gone is news too: who asks for it hears so.
-            let (mark, expires_at) = match one.map(|one| reader.pages.current(&one)) {
+            // Deletion is a change too. The refresh then receives a 404.
+            let (mark, expires_at) = match public.map(|public| reader.pages.current(&public)) {
                 Some(rendered) => (rendered.mark.clone(), rendered.expires_at),
                 None => ("gone".to_owned(), None),
             };

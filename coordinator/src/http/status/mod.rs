@@ -1,17 +1,17 @@
-//! Routes the requests for status pages and their JSON summary, feed and badges. None of them needs a
-//! script, and only a private page needs a password.
+//! Routes the requests for status pages and their JSON summary, feed and badges. None of them needs
+//! a script, and only a private page needs a password.
 //!
-//! | path                                | what                                             |
-//! |-------------------------------------|--------------------------------------------------|
-//! | `/status/SLUG`                      | the page                                         |
-//! | `…/summary.json`, `…/feed.atom`     | the same for machines                            |
-//! | `…/badge/PUBLIC NAME.svg`           | how an entry stands; `?uptime=30d`: its uptime   |
-//! | `…/logo`                            | its picture                                      |
-//! | `…/live`                            | tells an open page that it changed               |
-//! | `…/subscribe`                       | the target of the subscription form              |
-//! | `…/confirm/…`, `…/unsubscribe/…`    | the links in emails to subscribers               |
+//! | Path                             | Content                                             |
+//! |----------------------------------|-----------------------------------------------------|
+//! | `/status/SLUG`                   | The page                                            |
+//! | `…/summary.json`, `…/feed.atom`  | Machine-readable versions                           |
+//! | `…/badge/PUBLIC NAME.svg`        | An entry's status, or its uptime with `?uptime=30d` |
+//! | `…/logo`                         | The logo                                            |
+//! | `…/live`                         | Change events for an open page                      |
+//! | `…/subscribe`                    | The target of the subscription form                 |
+//! | `…/confirm/…`, `…/unsubscribe/…` | The links in emails to subscribers                  |
 //!
-//! A page with a host name of its own is the same at `/` there, and nothing else is.
+//! A custom domain serves its page at `/`, and nothing else except `/health/live`.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -56,9 +56,9 @@ mod subscribe;
 mod view;
 mod visit;
 
-/// What paths of pages begin with, save at hosts of their own.
+/// The path prefix of status pages, except on custom domains.
 pub(super) const BELOW: &str = "/status/";
-/// Readers of all pages that are told of changes at once; further ones ask by themselves.
+/// The maximum number of event streams across all pages. Further clients poll.
 const STREAMS_MAX: usize = 256;
 
 /// The status pages; cheap to clone.
@@ -68,7 +68,7 @@ pub struct PublicPages(Arc<Inner>);
 struct Inner {
     access: StatusPageAccess,
     public_url: String,
-    /// Those of the dashboard.
+    /// The dashboard's host names.
     hosts: Arc<Hosts>,
     cache: Cache,
     gate: PasswordGate,
@@ -194,20 +194,20 @@ impl PublicPages {
     }
 
     fn document(&self, visit: &Visit, request: &Request) -> Response {
-        let (one, path) = (&visit.public, visit.path.as_str());
+        let (public, path) = (&visit.public, visit.path.as_str());
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
             let allowed = [(ALLOW, "GET, HEAD")];
             return (StatusCode::METHOD_NOT_ALLOWED, allowed).into_response();
         }
-        let asked = request.headers();
-        let now = || self.current(one);
-        let send = |document: Option<&Document>| document.map(|document| document.answer(asked));
+        let request_headers = request.headers();
+        let now = || self.current(public);
+        let send = |document: Option<&Document>| document.map(|document| document.answer(request_headers));
         let found = match path {
             "" => send(now().html(visit.place)),
             "summary.json" => send(now().summary()),
             "feed.atom" => send(now().feed(&self.0.public_url)),
-            "logo" => logo(one),
-            "live" => return live::stream(self, one, request.uri()),
+            "logo" => logo(public),
+            "live" => return live::stream(self, public, request.uri()),
             _ => {
                 let group = parameter(request.uri(), "group");
                 let badge = path.strip_prefix("badge/");
@@ -218,11 +218,11 @@ impl PublicPages {
                 })
             }
         };
-        found.unwrap_or_else(|| not_found(Some((&one.page, &visit.page_link()))))
+        found.unwrap_or_else(|| not_found(Some((&public.page, &visit.page_link()))))
     }
 }
 
-/// The days that `?uptime=` asks for, if it is given; or why it is refused.
+/// Parses the optional `?uptime=` parameter as a number of days.
 fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
     let Some(span) = parameter(uri, "uptime") else {
         return Ok(None);
@@ -234,7 +234,7 @@ fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
     days.map(Some).ok_or_else(reason)
 }
 
-/// A parameter of the query of a URL.
+/// The value of a query parameter.
 fn parameter(uri: &Uri, name: &str) -> Option<String> {
     let query = uri.query().unwrap_or_default().as_bytes();
     let mut query = url::form_urlencoded::parse(query);
@@ -265,7 +265,7 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     pages.respond(visit, request).await
 }
 
-/// Relative, so that it holds below every base.
+/// The redirect is relative, so that it works with any base path.
 async fn without_slash(Path(slug): Path<String>) -> Response {
     let to = HeaderValue::from_str(&format!("../{slug}"));
     match to {
@@ -274,9 +274,9 @@ async fn without_slash(Path(slug): Path<String>) -> Response {
     }
 }
 
-/// The picture of a page. Opened by itself it can do nothing either.
-fn logo(one: &PublicPage) -> Option<Response> {
-    let logo = one.page.logo.as_ref()?;
+/// Serves the logo in a sandbox, so that an SVG cannot run scripts even if opened directly.
+fn logo(public: &PublicPage) -> Option<Response> {
+    let logo = public.page.logo.as_ref()?;
     let headers = [
         (CONTENT_TYPE, logo.kind.media_type()),
         (CACHE_CONTROL, "public, max-age=60"),

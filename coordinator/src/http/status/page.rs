@@ -1,4 +1,5 @@
-//! The page itself: one document with its style and script in it, so that a crowd of readers asks once each.
+//! Renders the HTML of a status page. Style and script are inline, so that a visit needs only one
+//! request.
 
 use std::sync::LazyLock;
 
@@ -23,17 +24,17 @@ use super::view::{DAYS, Entry, View};
 use crate::api::access::status_page::PublicPage;
 use crate::texts::{Texts, minute, utc};
 
-/// Outages of an entry that are listed; the bar shows them all.
+/// The maximum number of outages listed per entry. The bar shows all of them.
 const OUTAGES_MAX: usize = 5;
-/// Entries that are named below the headline.
+/// The maximum number of entries named below the headline.
 const NAMED_MAX: usize = 8;
-/// Notices that are over and still shown; the feed has them all.
+/// The maximum number of resolved notices. Older ones appear only in the feed.
 const PAST_MAX: usize = 10;
-/// A day of the bar is so wide, with the space behind it; the style has the same.
+/// The width of one day in the bar, including the gap. It must match the stylesheet.
 const DAY_WIDTH: usize = 8;
 const SPACE: usize = 2;
 const HEIGHT: f64 = 34.0;
-/// Seen however short the outage was.
+/// The minimum height of an outage, so that short ones are visible.
 const OUTAGE_MIN: f64 = 3.0;
 
 const STYLE: &str = include_str!("../../../assets/status/page.css");
@@ -54,10 +55,10 @@ struct Page<'a> {
     slug: &'a str,
     headline: &'a str,
     status: &'static str,
-    /// What is wrong, by name.
+    /// The names of the affected entries.
     which: String,
     icon: String,
-    /// What stands before the paths of what belongs to the page.
+    /// The prefix of relative links to the page's resources.
     below: &'a str,
     mark: &'a str,
     style: &'a str,
@@ -110,7 +111,7 @@ struct PostShown<'a> {
     parts: Vec<Text<'a>>,
 }
 
-/// Made of a template, which escapes what users wrote.
+/// The template escapes user input.
 impl HtmlSafe for PostShown<'_> {}
 
 #[derive(Template)]
@@ -122,28 +123,27 @@ struct NotFound<'a> {
     back: Option<&'a str>,
 }
 
-/// The days of an entry as the paths of shapes; days that are alike are one shape.
+/// The SVG paths of an entry's uptime bar. Adjacent days of the same type share a shape.
 #[derive(Debug, Default, Eq, PartialEq)]
 struct Bar {
-    /// Days of which something is known.
+    /// Days with data.
     known: String,
-    /// Days of which nothing is.
+    /// Days without data.
     unknown: String,
-    /// What of the known days was not observed.
+    /// The unobserved share of each day with data.
     gaps: String,
-    /// Their share of maintenance.
+    /// The share of maintenance.
     maintenance: String,
-    /// What of them it was down.
+    /// The share of downtime.
     down: String,
 }
 
-/// The page as it stands.
-pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Option<Document> {
-    let page = &one.page;
+pub(super) fn page(public: &PublicPage, view: &View, below: &str, mark: &str) -> Option<Document> {
+    let page = &public.page;
     let texts = Texts::of(page.language);
-    let open = open_notice(&one.posts);
-    let last_word = open.and_then(<[Post]>::last).map(|post| post.status);
-    let over = notices(&one.posts)
+    let open = open_notice(&public.posts);
+    let latest_status = open.and_then(<[Post]>::last).map(|post| post.status);
+    let resolved = notices(&public.posts)
         .into_iter()
         .skip(usize::from(open.is_some()));
     let style = style(page);
@@ -152,7 +152,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
         texts,
         title: &page.title,
         slug: page.slug.as_str(),
-        headline: texts.headline(view.measured, last_word),
+        headline: texts.headline(view.measured, latest_status),
         status: view.status.as_str(),
         which: which(view),
         icon: icon(view.status),
@@ -173,7 +173,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
         notice: open.map(|notice| notice_shown(notice, texts)),
         announcements: announcements(view, texts),
         groups: groups(view, texts),
-        past: over
+        past: resolved
             .take(PAST_MAX)
             .map(|notice| notice_shown(notice, texts))
             .collect(),
@@ -200,7 +200,7 @@ pub(super) fn page(one: &PublicPage, view: &View, below: &str, mark: &str) -> Op
     Some(document)
 }
 
-/// That there is no such page, in the language of the page that leads back; without one in English.
+/// The 404 page, in the language of the status page that it links to, or else in English.
 pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
     let language = of.map(|(page, _)| page.language).unwrap_or_default();
     let page = NotFound {
@@ -217,7 +217,7 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
     (StatusCode::NOT_FOUND, policy, caching, Html(text)).into_response()
 }
 
-/// The entries that the headline speaks of, where it does not speak of all.
+/// The names of the entries with the worst status. Empty if all entries have the same status.
 fn which(view: &View) -> String {
     // An open notice sets the headline then, and it may be about anything.
     if view.status != view.measured {
@@ -226,8 +226,8 @@ fn which(view: &View) -> String {
     let stands = |one: &Entry| one.standing.status;
     let worst = view.entries.iter().map(stands).max();
     let worst = worst.filter(|worst| *worst != PublicStatus::Up);
-    let meant = view.entries.iter().filter(|one| Some(stands(one)) == worst);
-    let names: Vec<&str> = meant.map(|one| one.label.as_str()).collect();
+    let affected = view.entries.iter().filter(|one| Some(stands(one)) == worst);
+    let names: Vec<&str> = affected.map(|one| one.label.as_str()).collect();
     if names.len() == view.entries.len() {
         return String::new();
     }
@@ -246,7 +246,7 @@ pub(super) fn hash(text: &str) -> String {
     format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)))
 }
 
-/// A dot in the colour of a status, for the tab of the browser.
+/// The favicon: a dot in the color of the status.
 fn icon(status: PublicStatus) -> String {
     let colour = colour(status).trim_start_matches('#');
     format!(
@@ -255,7 +255,7 @@ fn icon(status: PublicStatus) -> String {
     )
 }
 
-/// The colour of a status on white, and of white on it.
+/// The color of a status, readable both on white and behind white text.
 pub(super) const fn colour(status: PublicStatus) -> &'static str {
     match status {
         PublicStatus::Up => "#2a7448",
@@ -280,7 +280,7 @@ fn post_shown<'a>(post: &'a Post, texts: &'static Texts) -> PostShown<'a> {
     }
 }
 
-/// Entries under their headings, in the order in which these come first.
+/// Groups the entries, in the order of each group's first appearance.
 fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     for entry in &view.entries {
@@ -334,18 +334,18 @@ impl Bar {
     fn of(days: &[Uptime]) -> Self {
         let mut bar = Self::default();
         let mut runs: Vec<(bool, usize, usize)> = Vec::new();
-        for (place, day) in days.iter().enumerate() {
+        for (index, day) in days.iter().enumerate() {
             let known = day.observed + day.maintenance;
             let is_known = !known.is_zero();
             match runs.last_mut() {
-                Some((known, _, to)) if *known == is_known => *to = place,
-                _ => runs.push((is_known, place, place)),
+                Some((known, _, to)) if *known == is_known => *to = index,
+                _ => runs.push((is_known, index, index)),
             }
             if !is_known {
                 continue;
             }
             let span = day.span.length().as_secs_f64();
-            let x = place * DAY_WIDTH;
+            let x = index * DAY_WIDTH;
             let width = DAY_WIDTH - SPACE;
             let gap = (HEIGHT * (1.0 - known.as_secs_f64() / span)).round();
             if gap > 0.0 {

@@ -1,4 +1,4 @@
-//! Pages as anybody gets them, over a real connection.
+//! Public status pages over a real connection.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a status page shows, in no language yet.
+//! The language-independent data that a status page shows.
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
@@ -8,17 +8,16 @@ use vigilmon_common::uptime::{DAY, Daily};
 
 use crate::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
 
-/// Days that a page looks back, today among them.
+/// The number of days shown, including today.
 pub(super) const DAYS: u32 = 90;
 /// Days for which a maintenance window stays in the feed after its end.
 const COMPLETED_DAYS: u32 = 30;
 
 pub(super) struct View {
-    /// As of when.
     pub(super) now: Time,
-    /// How its entries stand together.
+    /// The combined status of the entries.
     pub(super) measured: PublicStatus,
-    /// The same with an open notice taken into account.
+    /// The overall status, which also reflects an open notice.
     pub(super) status: PublicStatus,
     pub(super) entries: Vec<Entry>,
     /// The maintenance windows that are in progress or upcoming.
@@ -45,7 +44,7 @@ impl View {
     ) -> Self {
         let entries = one.page.entries.iter().zip(standing);
         let entries = entries.zip(access.daily(one, DAYS));
-        // What was removed a moment ago is left out.
+        // Omit monitors and heartbeats that were just deleted.
         let entries = entries.filter_map(|((entry, standing), daily)| {
             Some(Entry {
                 watched: entry.watched,

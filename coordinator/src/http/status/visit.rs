@@ -26,11 +26,11 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    pub(super) fn new(public: Arc<PublicPage>, place: Place, path: &str, client: IpAddr) -> Self {
+    pub(super) fn new(public: Arc<PublicPage>, mount: Place, path: &str, client: IpAddr) -> Self {
         Self {
             is_locked: public.page.password.is_some(),
             public,
-            place,
+            place: mount,
             path: path.to_owned(),
             client,
         }

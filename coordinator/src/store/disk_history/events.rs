@@ -1,4 +1,4 @@
-//! Events on disk: by their cursors, until they are old.
+//! Reads and expires stored events, which are keyed by cursor.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
@@ -13,12 +13,12 @@ use crate::store::record::{self, Stored};
 use crate::store::tables::{Put, Table, Tables};
 use crate::store::{EventRecord, PendingId};
 
-/// The key of a project's newest expired event begins with this.
+/// The key prefix of each project's newest expired event.
 const DROPPED: &[u8] = b"events-dropped";
-/// Most events that are dropped at once.
+/// The maximum number of events deleted in one write.
 const DROP_MAX: usize = 1000;
 
-/// Events behind a cursor, oldest first.
+/// The events after a cursor, oldest first.
 pub(super) fn after(
     tables: &dyn Tables,
     after: PendingId,
@@ -45,7 +45,7 @@ pub(super) fn dropped(tables: &dyn Tables, project: ProjectId) -> Result<Pending
     }
 }
 
-/// Drops the events of before a time; one that is younger ends it.
+/// Deletes events older than `time` in cursor order, stopping at the first one that is not.
 pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     loop {
         let mut puts: Vec<Put> = Vec::new();

@@ -1,4 +1,5 @@
-//! Keys of the history: big-endian tuples, so that the bytes sort as their parts do.
+//! Key encoding for the history store. Keys are big-endian tuples, so byte order matches tuple
+//! order.
 
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::identity;
@@ -9,7 +10,7 @@ use crate::store::history::kept_under;
 pub(super) use crate::store::tables::END;
 use crate::store::{DeliveryPlace, HistoryNo, PendingId};
 
-/// Collects the parts of a key.
+/// A key builder.
 pub(super) struct Key(Vec<u8>);
 
 impl Key {
@@ -31,7 +32,7 @@ impl Key {
         self.number(time.as_millis().cast_unsigned() ^ 1 << 63)
     }
 
-    /// A monitor behind its shard.
+    /// Appends the monitor's shard, then its ID.
     pub(super) fn monitor(self, monitor: MonitorId) -> Self {
         let shard = identity::shard(monitor);
         self.bytes(&[shard]).bytes(monitor.as_bytes())
@@ -42,7 +43,7 @@ impl Key {
     }
 }
 
-/// The first key behind all that begin with `prefix`.
+/// The smallest key greater than all keys that start with `prefix`.
 pub(super) fn behind(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     while end.pop_if(|byte| *byte == u8::MAX).is_some() {}
@@ -60,10 +61,11 @@ pub(super) fn chunk_no(key: &[u8]) -> Option<HistoryNo> {
     Some(HistoryNo(u64::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// A block: what an agent saw of a monitor in an hour of the day, as far as one sealing took it.
+/// The key of a block: one agent's results for one monitor and hour of the day, from one
+/// compaction.
 pub(super) fn block(monitor: MonitorId, hour: u8, agent: AgentId, first: HistoryNo) -> Vec<u8> {
-    let hour_of = Key::new().monitor(monitor).bytes(&[hour]);
-    hour_of.bytes(agent.as_bytes()).number(first.0).done()
+    let prefix = Key::new().monitor(monitor).bytes(&[hour]);
+    prefix.bytes(agent.as_bytes()).number(first.0).done()
 }
 
 /// Like [`block`], for the results that arrived by a backfill.
@@ -81,18 +83,19 @@ pub(super) fn block_hour(key: &[u8]) -> Option<u8> {
     key.get(17).copied()
 }
 
-/// What all keys of a monitor's blocks of an hour of the day begin with.
+/// The key prefix of a monitor's blocks for an hour of the day.
 pub(super) fn blocks_of_hour(monitor: MonitorId, hour: u8) -> Vec<u8> {
     Key::new().monitor(monitor).bytes(&[hour]).done()
 }
 
-/// Where the monitor that a key of a day or a month begins with is followed by the next.
+/// Returns the monitor in a key of a day or month table, and the first key after that monitor's
+/// range.
 pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
     let monitor = key.get(1..17)?.try_into().ok()?;
     Some((MonitorId::from_bytes(monitor), behind(&key[..17])))
 }
 
-/// The summaries of an hour.
+/// The key of a monitor's summaries for an hour.
 pub(super) fn summary(monitor: MonitorId, hour: Time) -> Vec<u8> {
     Key::new().monitor(monitor).time(hour).done()
 }
@@ -102,17 +105,17 @@ pub(super) fn summary_hour(key: &[u8]) -> Option<Time> {
     time_of(key.get(17..25)?)
 }
 
-/// That an hour is to be summarised.
+/// Marks an hour as not yet summarized.
 pub(super) fn unsummarised(hour: Time) -> Vec<u8> {
     Key::new().time(hour).done()
 }
 
-/// That an hour of one monitor is to be summarised again.
+/// Marks one monitor's hour as needing a new summary.
 pub(super) fn unsummarised_of(hour: Time, monitor: MonitorId) -> Vec<u8> {
     Key::new().time(hour).monitor(monitor).done()
 }
 
-/// What is to be summarised: an hour, and of which monitor if not of all.
+/// Decodes such a marker into its hour and monitor. No monitor means all monitors.
 pub(super) fn unsummarised_parts(key: &[u8]) -> Option<(Time, Option<MonitorId>)> {
     let (hour, monitor) = key.split_at_checked(8)?;
     let monitor = monitor.get(1..17).map(<[u8; 16]>::try_from);
@@ -120,7 +123,7 @@ pub(super) fn unsummarised_parts(key: &[u8]) -> Option<(Time, Option<MonitorId>)
     Some((time_of(hour)?, monitor))
 }
 
-/// The time that [`Key::time`] wrote.
+/// The inverse of [`Key::time`].
 pub(super) fn time_of(bytes: &[u8]) -> Option<Time> {
     let number = u64::from_be_bytes(bytes.try_into().ok()?) ^ 1 << 63;
     Some(Time::from_millis(number.cast_signed()))
@@ -144,18 +147,18 @@ pub(super) fn project_start(id: ProjectId) -> Vec<u8> {
     }
 }
 
-pub(super) fn audit(owner: ProjectId, at: Time, place: PendingId) -> Vec<u8> {
-    Key(project(owner)).time(at).bytes(&event(place)).done()
+pub(super) fn audit(owner: ProjectId, at: Time, position: PendingId) -> Vec<u8> {
+    Key(project(owner)).time(at).bytes(&event(position)).done()
 }
 
 pub(super) fn deliveries(channel: ChannelId, at: Time) -> Vec<u8> {
     Key::new().bytes(channel.as_bytes()).time(at).done()
 }
 
-pub(super) fn delivery(channel: ChannelId, place: DeliveryPlace) -> Vec<u8> {
-    let of_row = Key::new().bytes(&deliveries(channel, place.at));
-    let attempt = place.attempt.to_be_bytes();
-    of_row.number(place.row).bytes(&attempt).done()
+pub(super) fn delivery(channel: ChannelId, position: DeliveryPlace) -> Vec<u8> {
+    let prefix = Key::new().bytes(&deliveries(channel, position.at));
+    let attempt = position.attempt.to_be_bytes();
+    prefix.number(position.row).bytes(&attempt).done()
 }
 
 pub(super) fn spans(monitor: MonitorId) -> Vec<u8> {
@@ -167,22 +170,22 @@ pub(super) fn span(monitor: MonitorId, from: Time, agent: AgentId) -> Vec<u8> {
     from.bytes(agent.as_bytes()).done()
 }
 
-/// What all keys of a heartbeat's pings begin with.
+/// The key prefix of a heartbeat's pings.
 pub(super) fn pings(heartbeat: MonitorId) -> Vec<u8> {
     Key::new().monitor(heartbeat).done()
 }
 
-/// A ping by its place in its heartbeat's ring.
-pub(super) fn ping(heartbeat: MonitorId, place: u8) -> Vec<u8> {
-    Key::new().monitor(heartbeat).bytes(&[place]).done()
+/// The key of a position in a heartbeat's ring buffer of pings.
+pub(super) fn ping(heartbeat: MonitorId, position: u8) -> Vec<u8> {
+    Key::new().monitor(heartbeat).bytes(&[position]).done()
 }
 
-/// A group of pings by the numbers of its first and last.
+/// The key of a ping group: its first and last sequence numbers.
 pub(super) fn ping_group((first, last): (u64, u64)) -> Vec<u8> {
     Key::new().number(first).number(last).done()
 }
 
-/// The numbers in a group's key.
+/// The inverse of `ping_group`.
 pub(super) fn ping_span(key: &[u8]) -> Option<(u64, u64)> {
     let (first, last) = key.split_at_checked(8)?;
     let number = |bytes: &[u8]| Some(u64::from_be_bytes(bytes.try_into().ok()?));
@@ -194,8 +197,8 @@ pub(super) fn ping_body(seq: u64) -> Vec<u8> {
 }
 
 pub(super) fn event(cursor: PendingId) -> Vec<u8> {
-    let of_commit = Key::new().number(cursor.commit.0);
-    of_commit.bytes(&cursor.place.to_be_bytes()).done()
+    let prefix = Key::new().number(cursor.commit.0);
+    prefix.bytes(&cursor.place.to_be_bytes()).done()
 }
 
 pub(super) fn incidents(owner: ProjectId, at: Time) -> Vec<u8> {
@@ -211,11 +214,11 @@ pub(super) fn incidents_of(monitor: MonitorId, at: Time) -> Vec<u8> {
 }
 
 pub(super) fn incident_of(monitor: MonitorId, at: Time, id: IncidentId) -> Vec<u8> {
-    let of_monitor = Key::new().bytes(&incidents_of(monitor, at));
-    of_monitor.bytes(id.as_bytes()).done()
+    let prefix = Key::new().bytes(&incidents_of(monitor, at));
+    prefix.bytes(id.as_bytes()).done()
 }
 
-/// What the keys of marks that are kept under this time or a later one are not before.
+/// The lower bound for the keys of marks indexed at or after `time`.
 pub(super) fn marks(time: Time) -> Vec<u8> {
     Key::new().time(time).done()
 }
@@ -226,8 +229,8 @@ pub(super) fn mark(mark: &Mark) -> Vec<u8> {
         Marked::Running => key.bytes(&[0]),
         Marked::Unjudged(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),
         Marked::Down(monitor, incident) => {
-            let of = key.bytes(&[2]).bytes(monitor.as_bytes());
-            of.bytes(incident.as_bytes())
+            let prefix = key.bytes(&[2]).bytes(monitor.as_bytes());
+            prefix.bytes(incident.as_bytes())
         }
     }
     .done()

@@ -1,8 +1,8 @@
-//! What uptime is made of, on disk: by the time at which it ended, so that one scan reads all that
-//! matters for a span, and what is old goes from the front.
+//! Stores marks, the periods from which uptime is calculated. They are keyed by end time, so one
+//! scan reads all marks relevant to a time range, and retention deletes from the front.
 //!
-//! What lasts lies at the end under a time that never comes, and moves when it ends. Incidents bring
-//! their outages along when they leave the state.
+//! An ongoing mark is stored last, under a sentinel time, and is moved when it ends. An incident's
+//! outages become marks when the incident moves from the state store to the history store.
 
 use std::ops::ControlFlow::{Break, Continue};
 
@@ -16,15 +16,15 @@ use crate::store::error::Cause;
 use crate::store::record::{self, Stored};
 use crate::store::tables::{Put, Table, Tables};
 
-/// Most marks that are dropped at once.
+/// The maximum number of marks deleted in one write.
 const DROP_MAX: usize = 1000;
 
-/// What stores a mark.
+/// The writes that store a mark.
 pub(super) fn puts(mark: &Mark) -> Vec<Put> {
     let mut puts = Vec::new();
     if let (Marked::Unjudged(_), Some(to)) = (mark.what, mark.to) {
-        let lasting = Mark { to: None, ..*mark };
-        puts.push((Table::Marks, key::mark(&lasting), None));
+        let ongoing = Mark { to: None, ..*mark };
+        puts.push((Table::Marks, key::mark(&ongoing), None));
         if to <= mark.from {
             return puts;
         }
@@ -33,14 +33,14 @@ pub(super) fn puts(mark: &Mark) -> Vec<Put> {
     puts
 }
 
-/// What stores the outages of an incident that is over.
+/// The writes that store the outages of a closed incident.
 pub(super) fn of_incident(incident: &Incident) -> Vec<Put> {
     let outages = outages(incident).into_iter();
-    let over = outages.filter(|outage| outage.to.is_some());
-    over.flat_map(|outage| puts(&outage)).collect()
+    let ended = outages.filter(|outage| outage.to.is_some());
+    ended.flat_map(|outage| puts(&outage)).collect()
 }
 
-/// Brings along the outages of incidents that came before there were marks.
+/// Creates marks for the outages of incidents that were stored before marks were introduced.
 pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.last_key(Table::Marks)?.is_some() {
         return Ok(());
@@ -51,14 +51,14 @@ pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
         puts.extend(of_incident(&incident));
         Ok(Continue(()))
     })?;
-    // All or nothing: a crash leaves it to the next start.
+    // The write is atomic, so the next start retries it after a crash.
     if puts.is_empty() {
         return Ok(());
     }
     tables.write(puts, true)
 }
 
-/// All that did not end before a time.
+/// Returns all marks that did not end before `time`.
 pub(super) fn since(tables: &dyn Tables, time: Time) -> Result<Vec<Mark>, Cause> {
     let mut found = Vec::new();
     let from = key::marks(time - RUNNING_MAX);
@@ -69,7 +69,7 @@ pub(super) fn since(tables: &dyn Tables, time: Time) -> Result<Vec<Mark>, Cause>
     Ok(found)
 }
 
-/// Drops what ended before a time.
+/// Deletes the marks that ended before `time`.
 pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     let end = key::marks(time);
     loop {

@@ -1,22 +1,24 @@
-//! The history on disk.
+//! The persistent history store, on fjall or PostgreSQL tables.
 //!
-//! # How results lie
-//! A group of results is one value in the log, under its number: that is all that an append
-//! writes. Later [`seal`] sorts groups by monitor, hour and agent into blocks in the table of the
-//! day on which the results started, and takes the groups out of the log. A read looks through
-//! the log first and then through the monitor's blocks; what it meets twice (sent twice, or
-//! sealed in between) counts once. A late result is a block beside the others of its hour.
+//! # Results
 //!
-//! # What outlives the results
-//! See [`summaries`].
+//! An append writes a group of results to the log as one value, keyed by sequence number. Later,
+//! [`seal`] compacts the log: it sorts the results into blocks by monitor, hour and agent, writes
+//! them to the table of the day on which they started, and deletes the groups. A read scans the
+//! log, then the monitor's blocks, and deduplicates results that were resent or sealed
+//! concurrently. Late results form an additional block in their hour. Hourly [`summaries`] outlive
+//! the results.
 //!
-//! # How pings lie
-//! See [`pings`]: in a log until all heartbeats are stored as of them, and the last ones of each
-//! heartbeat in a ring of its own.
+//! # Pings
 //!
-//! # Who writes
-//! One owner thread appends results and pings, in groups with one `fsync` each. Sealing and reading run beside it:
-//! a batch is atomic and takes away only what it puts elsewhere.
+//! Pings stay in a log until a checkpoint of all heartbeats covers them. Each heartbeat also has a
+//! ring buffer of recent pings. See [`pings`].
+//!
+//! # Concurrency
+//!
+//! One owner thread appends results and pings, with one `fsync` per group commit. Sealing and reads
+//! run concurrently with it. This is safe because batches are atomic and delete only data that is
+//! also stored elsewhere.
 
 mod events;
 mod export;
@@ -54,17 +56,17 @@ use super::{
     StoreError, StoredPing,
 };
 
-/// The number up to which groups were sealed.
+/// The metadata key for the number of the last sealed group.
 const SEALED: &[u8] = b"sealed";
-/// The newest commit of the state that was known when something was appended.
+/// The metadata key for the state store's newest commit at the time of the last append.
 const WITNESS: &[u8] = b"witness";
 
-/// The history on disk.
+/// The history store on fjall or PostgreSQL.
 pub struct DiskHistory {
     owner: Owner<Writer>,
     /// Taken when the store is closed.
     tables: Mutex<Option<Arc<dyn Tables>>>,
-    /// One sealing, summarising or dropping at a time.
+    /// Serializes sealing, summarizing and the deletion of results.
     sealing: Arc<Mutex<()>>,
     last: Arc<AtomicU64>,
     last_ping: Arc<AtomicU64>,
@@ -72,15 +74,15 @@ pub struct DiskHistory {
 }
 
 enum Request {
-    /// A group of results; its bytes are taken when they are written.
+    /// An encoded group of results. The writer moves the bytes out.
     Append(Vec<u8>, Reply<HistoryNo>),
     Record(Vec<Put>, Reply<()>),
-    /// Pings, and the numbers of their group.
+    /// The writes for a group of pings, and its range of sequence numbers.
     Pings(Vec<Put>, Option<pings::Span>, Reply<()>),
     ForgetPings(u64, Reply<()>),
 }
 
-/// The tables in the hands of the owner thread.
+/// The state of the owner thread.
 struct Writer {
     tables: Arc<dyn Tables>,
     last: Arc<AtomicU64>,
@@ -90,18 +92,18 @@ struct Writer {
     witness: Option<Witness>,
 }
 
-/// What the history remembers of the state, so that a state that lost commits is noticed.
+/// Records the state store's position in the history store, so that startup can detect lost
+/// commits.
 pub(super) struct Witness {
-    /// The state's life.
     pub(super) epoch: Epoch,
-    /// Its newest commit.
+    /// The state store's newest commit.
     pub(super) committed: Arc<AtomicU64>,
-    /// The one that was written last.
+    /// The last commit number written to the history store.
     pub(super) written: u64,
 }
 
 impl Witness {
-    /// What notes the state's newest commit, unless that is noted.
+    /// The write that records the newest commit, unless it is already recorded.
     fn news(&mut self) -> Option<Put> {
         let committed = self.committed.load(Ordering::Acquire);
         (committed > self.written).then(|| {
@@ -114,15 +116,13 @@ impl Witness {
 }
 
 impl DiskHistory {
-    /// Makes an empty history.
-    ///
-    /// # Errors
-    /// What went wrong.
-    pub(super) fn create(folder: &Path) -> Result<(), Cause> {
-        FjallTables::open(folder)?.write(Vec::new(), true)
+    /// Creates an empty history store.
+    pub(super) fn create(dir: &Path) -> Result<(), Cause> {
+        FjallTables::open(dir)?.write(Vec::new(), true)
     }
 
-    /// The history in these tables. It needs a witness where the state can lose commits apart from it.
+    /// Opens the store on `tables`. A witness is required if the state store can lose commits
+    /// independently of the history store.
     pub(super) fn on(
         tables: Arc<dyn Tables>,
         witness: Option<Witness>,
@@ -154,10 +154,7 @@ impl DiskHistory {
         })
     }
 
-    /// The newest commit of a state of this life that the history knows of.
-    ///
-    /// # Errors
-    /// What is wrong with the history.
+    /// The newest state commit recorded for `epoch`, or 0.
     pub(super) fn witnessed(&self, epoch: Epoch) -> Result<CommitNo, Cause> {
         let tables = self.tables().map_err(Cause::new)?;
         let value = caught(|| tables.get(Table::Meta, WITNESS))?.unwrap_or_default();
@@ -166,8 +163,8 @@ impl DiskHistory {
         Ok(CommitNo(commit.unwrap_or(0)))
     }
 
-    /// Numbers further groups above this one. A database that failed over may have lost groups that
-    /// the state then noted as applied.
+    /// Ensures that new groups are numbered above `applied`. A database failover may have lost
+    /// groups that the state records as applied.
     pub(super) fn number_above(&self, applied: HistoryNo) {
         self.last.fetch_max(applied.0, Ordering::AcqRel);
     }
@@ -184,7 +181,7 @@ impl DiskHistory {
             .await
     }
 
-    /// How often something was made last.
+    /// The number of synced writes.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Acquire)
@@ -211,7 +208,7 @@ impl DiskHistory {
         self.owner.ask(|reply| Request::Append(chunk, reply)).await
     }
 
-    /// Runs something on the tables, off the threads of the runtime.
+    /// Runs `work` on the blocking thread pool. An error fails the store.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
@@ -406,7 +403,7 @@ impl HistoryStore for DiskHistory {
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
-            let _one = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
             seal::seal(tables, applied, now)
         })
         .await
@@ -415,7 +412,7 @@ impl HistoryStore for DiskHistory {
     async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
-            let _one = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
             summaries::step(tables, now)
         })
         .await
@@ -438,7 +435,7 @@ impl HistoryStore for DiskHistory {
     async fn drop_before(&self, time: Time) -> Result<(), StoreError> {
         let sealing = Arc::clone(&self.sealing);
         self.run(move |tables| {
-            let _one = sealing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
             summaries::drop_results(tables, time)?;
             events::drop_before(tables, time)
         })
@@ -464,13 +461,13 @@ impl HistoryStore for DiskHistory {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        // Dropping the last handle writes out and waits for background work.
+        // Dropping the last handle flushes and waits for background work.
         let _ = tokio::task::spawn_blocking(move || drop(tables)).await;
         closed
     }
 }
 
-/// Where a record goes.
+/// The writes that store a record.
 fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
     match history_record {
         HistoryRecord::Audit(e) => {
@@ -495,10 +492,10 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
             let key = key::incident(i.project(), i.decided_at, i.id);
             let mut puts = vec![(Table::Incidents, key, Some(record::encode(&**i)))];
             if let Subject::Monitor(facts) = &i.subject {
-                let of_monitor = key::incident_of(facts.id, i.decided_at, i.id);
+                let index_key = key::incident_of(facts.id, i.decided_at, i.id);
                 puts.push((
                     Table::IncidentsOf,
-                    of_monitor,
+                    index_key,
                     Some(key::project(i.project())),
                 ));
             }
@@ -521,9 +518,9 @@ impl Engine for Writer {
                     let chunk = std::mem::take(chunk);
                     puts.push((Table::Log, key::chunk(HistoryNo(last)), Some(chunk)));
                 }
-                Request::Record(own, _) => puts.append(own),
-                Request::Pings(own, group, _) => {
-                    puts.append(own);
+                Request::Record(request_puts, _) => puts.append(request_puts),
+                Request::Pings(request_puts, group, _) => {
+                    puts.append(request_puts);
                     group.iter().for_each(|group| self.groups.push(*group));
                 }
                 Request::ForgetPings(up_to, _) => puts.append(&mut self.groups.forget(*up_to)),
@@ -570,9 +567,9 @@ mod tests {
 
     #[test]
     fn a_group_of_appends_costs_one_sync() {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let mut writer = Writer {
-            tables: Arc::new(FjallTables::open(folder.path()).unwrap()),
+            tables: Arc::new(FjallTables::open(dir.path()).unwrap()),
             last: Arc::default(),
             groups: pings::Groups::default(),
             last_ping: Arc::default(),

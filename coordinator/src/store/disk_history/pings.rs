@@ -1,9 +1,9 @@
-//! Pings on disk.
+//! Stores heartbeat pings.
 //!
-//! A group of pings is one value in the log, under its first and last number: what must be
-//! applied again after a crash. Beside it each ping lies in its heartbeat's ring, where the newest
-//! takes the place of the oldest, and bodies lie by the numbers of their pings. All of a group is
-//! one batch. Nothing is looked up to append or to forget: which groups the log has is known.
+//! A group of pings is one value in the log, keyed by its first and last sequence numbers, and is
+//! replayed after a crash. Each ping is also written to its heartbeat's ring buffer, and its body
+//! is keyed by sequence number. A group is written in one batch. The log's keys are kept in memory,
+//! so appending and truncating need no reads.
 
 use std::cmp::Reverse;
 use std::collections::{HashSet, VecDeque};
@@ -29,7 +29,6 @@ pub(super) type Span = (u64, u64);
 pub(super) struct Groups(VecDeque<Span>);
 
 impl Groups {
-    /// Those that are stored.
     pub(super) fn load(tables: &dyn Tables) -> Result<Self, Cause> {
         let mut groups = VecDeque::new();
         tables.scan(Table::PingLog, (&[], key::END), false, |key, _| {
@@ -44,12 +43,12 @@ impl Groups {
         self.0.back().map_or(0, |(_, last)| *last)
     }
 
-    /// A group was appended.
     pub(super) fn push(&mut self, group: Span) {
         self.0.push_back(group);
     }
 
-    /// Takes out the groups that hold nothing above `up_to`, save the newest; what removes them.
+    /// Removes the groups with no ping above `up_to`, except the newest, and returns the writes
+    /// that delete them.
     pub(super) fn forget(&mut self, up_to: u64) -> Vec<Put> {
         let mut puts = Vec::new();
         while let Some(oldest) = self.0.front()
@@ -67,16 +66,16 @@ fn span(key: &[u8]) -> Result<Span, Cause> {
     key::ping_span(key).ok_or_else(|| Cause::new("a ping group has no sequence numbers"))
 }
 
-/// What stores a group, and which numbers it has; `None` without a ping.
+/// Returns the writes that store a group, and its sequence range unless it is empty.
 pub(super) fn appended(all: &[StoredPing], drop_bodies: Vec<u64>) -> (Vec<Put>, Option<Span>) {
     let mut puts = Vec::with_capacity(all.len() + drop_bodies.len() + 1);
     let dropped: HashSet<u64> = drop_bodies.iter().copied().collect();
     let mut group = pings::Group::with_capacity(all.len());
     for StoredPing { ping, body } in all {
         let record = group.push(ping);
-        let place = key::ping(ping.heartbeat, ping_place(ping));
-        puts.push((Table::Pings, place, Some(record)));
-        // One that goes with the same call need not come first.
+        let ring_key = key::ping(ping.heartbeat, ping_place(ping));
+        puts.push((Table::Pings, ring_key, Some(record)));
+        // Skip a body that this same call deletes.
         if let Some(body) = body.as_ref().filter(|_| !dropped.contains(&ping.seq)) {
             let value = pings::encode_body(body);
             puts.push((Table::PingBodies, key::ping_body(ping.seq), Some(value)));
@@ -96,7 +95,7 @@ fn bodies_dropped(bodies: Vec<u64>) -> impl Iterator<Item = Put> {
     bodies.into_iter().map(body)
 }
 
-/// What removes a heartbeat's pings.
+/// The writes that delete a heartbeat's pings.
 pub(super) fn removed(
     tables: &dyn Tables,
     heartbeat: MonitorId,
@@ -112,10 +111,10 @@ pub(super) fn removed(
     Ok(puts)
 }
 
-/// Pings of the log above a number.
+/// Logged pings with sequence numbers above `after`.
 pub(super) fn replay(tables: &dyn Tables, after: u64, limit: usize) -> Result<Vec<Ping>, Cause> {
     let first = after.saturating_add(1);
-    // The group that holds it may have begun before it.
+    // The group that contains `first` may start earlier.
     let mut from = key::ping_group((first, 0));
     let before = (&[][..], &*key::ping_group((first, u64::MAX)));
     tables.scan(Table::PingLog, before, true, |key, _| {
@@ -153,7 +152,7 @@ pub(super) fn of(
     Ok(found)
 }
 
-/// What is kept of a ping's body.
+/// The retained part of a ping's body.
 pub(super) fn body(tables: &dyn Tables, seq: u64) -> Result<Option<Bytes>, Cause> {
     let value = tables.get(Table::PingBodies, &key::ping_body(seq))?;
     let body = value.map(pings::decode_body).transpose();

@@ -1,4 +1,4 @@
-//! Reading the history: the log first, then what was sealed.
+//! History queries. Result queries read the log first, then the sealed blocks.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -21,9 +21,9 @@ use crate::store::{
 const HOUR_MILLIS: i64 = 60 * 60 * 1000;
 const DAY_MILLIS: i64 = 24 * HOUR_MILLIS;
 
-/// What errors say about bytes that are no record.
-pub(super) fn unreadable(what: &'static str) -> impl Fn(Invalid) -> Cause {
-    move |e| Cause::new(format!("cannot read {what}: {}", e.0))
+/// Converts a decoding error into a store error that includes the record type.
+pub(super) fn unreadable(record_type: &'static str) -> impl Fn(Invalid) -> Cause {
+    move |e| Cause::new(format!("cannot read {record_type}: {}", e.0))
 }
 
 pub(super) fn replay(
@@ -55,7 +55,7 @@ pub(super) fn results(
     tables: &dyn Tables,
     query: &ResultQuery,
 ) -> Result<Vec<RegionResult>, Cause> {
-    // The log before the blocks: what is sealed meanwhile is met twice rather than never.
+    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
     let mut found = logged(tables, query)?;
     for day in tables.days().into_iter().rev() {
         if sealed(tables, query, day, &mut found)?.is_break() {
@@ -80,7 +80,7 @@ pub(super) fn recorded_results(
             Ok(Continue(()))
         })
     };
-    // The log comes first, so that what is sealed meanwhile is found twice rather than never.
+    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
     scan(Table::Log, (&[], key::END))?;
     for day in tables.days() {
         if let Some((from, to)) = block_range(query, day) {
@@ -99,7 +99,7 @@ fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
     (first < end).then(|| (blocks(first), key::behind(&blocks(end - 1))))
 }
 
-/// The head of a group or a block, if it can contain results of the query.
+/// The header of a group or block, if it can contain results of the query.
 fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Head>, Cause> {
     let head = results::Head::read(value).map_err(unreadable("result group"))?;
     let overlaps = head.earliest < query.to && head.latest >= query.from;
@@ -124,7 +124,7 @@ fn take(value: &[u8], query: &ResultQuery, found: &mut Vec<RegionResult>) -> Res
     Ok(())
 }
 
-/// Adds a day's results from its last hour back, until there are enough.
+/// Adds a day's results, newest hour first, until the query's limit is reached.
 fn sealed(
     tables: &dyn Tables,
     query: &ResultQuery,
@@ -135,29 +135,29 @@ fn sealed(
         return Ok(Continue(()));
     };
     let mut newer = None;
-    let mut verdict = Continue(());
+    let mut flow = Continue(());
     tables.scan(Table::Day(day), (&from, &to), true, |key, value| {
         let hour =
             key::block_hour(key).ok_or_else(|| Cause::new("a result block has no timestamp"))?;
         if newer.is_some_and(|newer| newer != hour) {
-            // All of the hours after this one has been seen.
+            // All later hours have been read completely.
             let seen_from = day * DAY_MILLIS + i64::from(hour + 1) * HOUR_MILLIS;
             if has_enough(query, found, Time::from_millis(seen_from)) {
-                verdict = Break(());
-                return Ok(verdict);
+                flow = Break(());
+                return Ok(flow);
             }
         }
         newer = Some(hour);
         take(value, query, found)?;
         Ok(Continue(()))
     })?;
-    if verdict.is_continue() && has_enough(query, found, Time::from_millis(day * DAY_MILLIS)) {
-        verdict = Break(());
+    if flow.is_continue() && has_enough(query, found, Time::from_millis(day * DAY_MILLIS)) {
+        flow = Break(());
     }
-    Ok(verdict)
+    Ok(flow)
 }
 
-/// Whether the results from `seen_from` on, of which none is missing, are as many as wanted.
+/// Whether the results since `seen_from`, which must be complete, reach the query's limit.
 fn has_enough(query: &ResultQuery, found: &[RegionResult], seen_from: Time) -> bool {
     if found.len() < query.limit {
         return false;
@@ -167,7 +167,7 @@ fn has_enough(query: &ResultQuery, found: &[RegionResult], seen_from: Time) -> b
     distinct.len() >= query.limit
 }
 
-/// Records of a table from `to` back.
+/// Up to `limit` records of a key range, in descending order.
 fn newest_first<T: Stored>(
     tables: &dyn Tables,
     table: Table,
@@ -207,11 +207,11 @@ pub(super) fn incidents(
         if found.len() == limit || prefix != key::project(project) {
             return Ok(Break(()));
         }
-        // Behind shard and monitor stands the key of the incident itself.
-        let of = key
+        // The incident's key follows the shard and the monitor ID.
+        let incident_key = key
             .get(17..)
             .ok_or_else(|| Cause::new("an incident has no key"))?;
-        let value = tables.get(Table::Incidents, &[prefix, of].concat())?;
+        let value = tables.get(Table::Incidents, &[prefix, incident_key].concat())?;
         // Retention can delete it during this scan, and a recovered copy can lack it.
         if let Some(value) = value {
             found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);

@@ -26,20 +26,20 @@ const PARTITION_RESULTS: usize = 4096;
 /// The number of results that a partition encodes together.
 const CHUNK_RESULTS: usize = 64;
 
-/// The number up to which groups were sealed.
+/// The number of the last sealed group.
 pub(super) fn sealed(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let value = tables.get(Table::Meta, SEALED)?;
     Ok(value.and_then(|no| key::chunk_no(&no)).unwrap_or_default())
 }
 
-/// Seals groups up to `applied` whose results are old enough; returns how many results.
+/// Seals the groups up to `applied` whose results are old enough. Returns the number of results.
 pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result<usize, Cause> {
-    let mut taken = 0;
+    let mut total = 0;
     loop {
         let first = HistoryNo(sealed(tables)?.0 + 1);
         let pass = choose(tables, first, applied, now)?;
         let Some(last) = pass.last else {
-            return Ok(taken);
+            return Ok(total);
         };
         let count = pass.results.div_ceil(PARTITION_RESULTS).clamp(1, 256);
         for [live, back_filled] in partition(tables, first, last, count)? {
@@ -50,7 +50,7 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
         puts.extend(pass.groups.into_iter().map(|key| (Table::Log, key, None)));
         puts.push((Table::Meta, SEALED.to_vec(), Some(key::chunk(last))));
         tables.write(puts, false)?;
-        taken += pass.results;
+        total += pass.results;
     }
 }
 
@@ -171,8 +171,8 @@ fn write_blocks(
         puts.push((day, key, Some(value)));
     }
     for same in all.chunk_by(|a, b| hour(a) == hour(b)) {
-        let of_monitors = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);
-        let monitors = of_monitors.map(|results| results[0].result.monitor);
+        let by_monitor = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);
+        let monitors = by_monitor.map(|results| results[0].result.monitor);
         puts.extend(summaries::notes(tables, hour(&same[0]), monitors, now)?);
     }
     tables.write(puts, false)

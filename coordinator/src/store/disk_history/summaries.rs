@@ -1,10 +1,10 @@
-//! Summaries of hours: what outlives the results.
+//! Hourly response time summaries, which outlive the raw results.
 //!
-//! Sealing notes which hours got new blocks: a whole hour while that is not over, later each monitor by
-//! itself, so that a late result costs one summary and not ten thousand. What is noted is summarised in
-//! small steps, from all blocks of the hour and in place of what was there before. A summary and the end of
-//! its note are one batch, so a crash at any point leaves the note. A day of results is dropped when
-//! nothing of it is noted any more.
+//! Sealing writes a marker for each hour that gets new blocks. Until the hour is due, one marker
+//! covers all monitors. After that, markers are per monitor, so that a late result recomputes only
+//! one summary. Marked hours are summarized in small steps from all their blocks, replacing any
+//! previous summary. A summary is written in the same batch that deletes its marker, so a crash
+//! loses no work. A day's results are deleted only when it has no markers left.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
@@ -20,16 +20,16 @@ use crate::store::history::{day_of, hour_of_day, is_due, month_of};
 use crate::store::record::{results, summaries};
 use crate::store::tables::{Put, Table, Tables};
 
-/// Since when results are there: those of before were dropped.
+/// The metadata key for the time before which results were deleted.
 const RESULTS_FROM: &[u8] = b"results-from";
-/// Set once all hours that were there are noted: versions before this one kept no summaries.
+/// The metadata key that is set once existing hours are marked. Older versions kept no summaries.
 const BEGUN: &[u8] = b"summaries";
-/// A step ends once it has read so many results: a few milliseconds, and some megabytes.
+/// The result limit of a step, which takes a few milliseconds and a few megabytes.
 const STEP_RESULTS: usize = 20_000;
-/// A step ends with so many monitors, also where these have few results.
+/// The monitor limit of a step, however few results they have.
 const STEP_MONITORS: usize = 500;
 
-/// Notes all hours that are there, when a history is opened that has no summaries yet.
+/// Marks all existing hours of a store that has no summaries yet.
 pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.get(Table::Meta, BEGUN)?.is_some() {
         return Ok(());
@@ -43,27 +43,27 @@ pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
     tables.write(puts, false)
 }
 
-/// Notes an hour of all monitors.
+/// Marks an hour for all monitors.
 fn whole(hour: Time) -> Put {
-    let from_the_first = Vec::new();
+    let resume_key = Vec::new();
     let key = key::unsummarised(hour);
-    (Table::Unsummarised, key, Some(from_the_first))
+    (Table::Unsummarised, key, Some(resume_key))
 }
 
-/// What is to be written with new blocks of an hour.
+/// The markers to write with new blocks of an hour.
 pub(super) fn notes(
     tables: &dyn Tables,
     hour: Time,
     monitors: impl Iterator<Item = MonitorId>,
     now: Time,
 ) -> Result<Vec<Put>, Cause> {
-    // What comes after its day was dropped must not replace a summary of all results.
+    // Results that arrive after their day was deleted must not replace a complete summary.
     if hour < results_from(tables)? {
         return Ok(Vec::new());
     }
-    let noted = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
-    Ok(match noted {
-        Some(begun_at) if begun_at.is_empty() => Vec::new(),
+    let existing = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
+    Ok(match existing {
+        Some(resume_key) if resume_key.is_empty() => Vec::new(),
         None if !is_due(hour, now) => vec![whole(hour)],
         _ => {
             let note = |monitor| key::unsummarised_of(hour, monitor);
@@ -73,7 +73,7 @@ pub(super) fn notes(
     })
 }
 
-/// A step in the making.
+/// The writes and counters of the current step.
 #[derive(Default)]
 struct Step {
     puts: Vec<Put>,
@@ -86,7 +86,7 @@ impl Step {
         self.results >= STEP_RESULTS || self.monitors >= STEP_MONITORS
     }
 
-    /// Summarises an hour of a monitor.
+    /// Summarizes one hour of one monitor.
     fn take(&mut self, tables: &dyn Tables, monitor: MonitorId, hour: Time) -> Result<(), Cause> {
         let mut found = Vec::new();
         sealed(tables, monitor, hour, &mut found)?;
@@ -104,12 +104,12 @@ impl Step {
         Ok(())
     }
 
-    /// Summarises an hour of all monitors from a key of its day on.
+    /// Summarizes an hour for all monitors, starting at the key `from` in the day's table.
     fn take_all(
         &mut self,
         tables: &dyn Tables,
         hour: Time,
-        note: Vec<u8>,
+        marker: Vec<u8>,
         mut from: Vec<u8>,
     ) -> Result<(), Cause> {
         let day = Table::Day(day_of(hour));
@@ -120,38 +120,38 @@ impl Step {
                 Ok(Break(()))
             })?;
             let Some((monitor, next)) = found else {
-                self.puts.push((Table::Unsummarised, note, None));
+                self.puts.push((Table::Unsummarised, marker, None));
                 return Ok(());
             };
             self.take(tables, monitor, hour)?;
             from = next;
         }
-        self.puts.push((Table::Unsummarised, note, Some(from)));
+        self.puts.push((Table::Unsummarised, marker, Some(from)));
         Ok(())
     }
 }
 
-/// Summarises some of what is noted and old enough, the oldest first; whether there was anything.
+/// Summarizes a batch of marked hours that are due, oldest first. Returns whether there were any.
 pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
-    let mut notes = Vec::new();
+    let mut due_markers = Vec::new();
     tables.scan(Table::Unsummarised, (&[], key::END), false, |key, from| {
         let (hour, monitor) = parts(key)?;
-        if notes.len() == STEP_MONITORS || !is_due(hour, now) {
+        if due_markers.len() == STEP_MONITORS || !is_due(hour, now) {
             return Ok(Break(()));
         }
-        notes.push((hour, monitor, key.to_vec(), from.to_vec()));
+        due_markers.push((hour, monitor, key.to_vec(), from.to_vec()));
         Ok(Continue(()))
     })?;
     let mut step = Step::default();
-    for (hour, monitor, note, from) in notes {
+    for (hour, monitor, marker, from) in due_markers {
         if step.is_full() {
             break;
         }
         match monitor {
-            None => step.take_all(tables, hour, note, from)?,
+            None => step.take_all(tables, hour, marker, from)?,
             Some(monitor) => {
                 step.take(tables, monitor, hour)?;
-                step.puts.push((Table::Unsummarised, note, None));
+                step.puts.push((Table::Unsummarised, marker, None));
             }
         }
     }
@@ -162,8 +162,8 @@ pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
     Ok(any)
 }
 
-fn parts(note: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
-    key::unsummarised_parts(note)
+fn parts(marker: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
+    key::unsummarised_parts(marker)
         .ok_or_else(|| Cause::new("a pending summary marker has no timestamp"))
 }
 
@@ -182,7 +182,8 @@ fn sealed(
     })
 }
 
-/// A monitor's response times: of summaries, and of results from where the span says.
+/// A monitor's response times, from summaries before `span.results_from` and from raw results after
+/// it.
 pub(super) fn response_times(
     tables: &dyn Tables,
     monitor: MonitorId,
@@ -190,7 +191,7 @@ pub(super) fn response_times(
 ) -> Result<Points, Cause> {
     let mut points = Points::new();
     summarised(tables, monitor, span, &mut points)?;
-    // The log before the blocks: what is sealed meanwhile is met twice rather than never.
+    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
     let mut logged = logged(tables, monitor, span)?;
     let days = tables.days();
     let mut hour = span.results_from.floor(HOUR);
@@ -262,7 +263,7 @@ fn results_from(tables: &dyn Tables) -> Result<Time, Cause> {
     Ok(from.unwrap_or(Time::from_millis(i64::MIN)))
 }
 
-/// Drops the results of all days that ended before a time, save those that are not summarised yet.
+/// Deletes the results of all days that ended before `time` and are fully summarized.
 pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
     let mut past = tables.days();
     past.retain(|day| *day < day_of(time));
@@ -274,7 +275,7 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         kept = kept.min(day_of(parts(key)?.0));
         Ok(Break(()))
     })?;
-    // What is in the log yet will be noted when it is sealed.
+    // Results in the log get their markers only when they are sealed.
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
         let head = results::Head::read(value).map_err(unreadable("result group"))?;
         kept = kept.min(day_of(head.earliest));
@@ -287,7 +288,7 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
     let next = Time::from_secs((last + 1).saturating_mul(86_400));
     if next > results_from(tables)? {
         let from = Some(key::unsummarised(next));
-        // Synced: a table is gone at once, and its summaries must be on the disk by then.
+        // Sync first: dropping a table takes effect immediately, so its summaries must be durable.
         tables.write(vec![(Table::Meta, RESULTS_FROM.to_vec(), from)], true)?;
     }
     let mut past = past.into_iter();
@@ -334,14 +335,14 @@ mod tests {
         tables.write(vec![log], false).unwrap();
         let now = DAY_START + HOUR * 24 * 3;
         seal::seal(tables, HistoryNo(1), now).unwrap();
-        let mut noted = Vec::new();
+        let mut existing = Vec::new();
         let all = (&[][..], key::END);
-        let note = |key: &[u8], _: &[u8]| {
-            noted.push((Table::Unsummarised, key.to_vec(), None));
+        let marker = |key: &[u8], _: &[u8]| {
+            existing.push((Table::Unsummarised, key.to_vec(), None));
             Ok(Continue(()))
         };
-        tables.scan(Table::Unsummarised, all, false, note).unwrap();
-        tables.write(noted, false).unwrap();
+        tables.scan(Table::Unsummarised, all, false, marker).unwrap();
+        tables.write(existing, false).unwrap();
 
         begin(tables).unwrap();
         let mut steps = 0;

@@ -1,4 +1,4 @@
-//! The history in memory.
+//! The in-memory implementation of the history store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -23,14 +23,14 @@ use crate::store::{
     StoreError, StoredPing,
 };
 
-/// The history in memory.
+/// A history store for tests and the simulator.
 #[derive(Default)]
 pub struct MemoryHistory {
     inner: Mutex<Inner>,
     health: Health,
 }
 
-/// A result's place among its monitor's: by start, then by the rest of its natural key.
+/// Orders a monitor's results by start time, then by the rest of the natural key.
 type ResultKey = (MonitorId, Time, AgentId, Run);
 
 #[derive(Default)]
@@ -217,8 +217,8 @@ impl HistoryStore for MemoryHistory {
         self.health.check()?;
         let inner = self.inner();
         let spans = inner.spans.values();
-        let touches = |s: &&AssignmentSpan| s.monitor == monitor && s.touches(from, to);
-        Ok(spans.filter(touches).cloned().collect())
+        let overlaps = |s: &&AssignmentSpan| s.monitor == monitor && s.touches(from, to);
+        Ok(spans.filter(overlaps).cloned().collect())
     }
 
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError> {
@@ -290,8 +290,8 @@ impl HistoryStore for MemoryHistory {
     async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
         self.health.check()?;
         let inner = self.inner();
-        let met = inner.marks.range((since - RUNNING_MAX, Marked::Running)..);
-        Ok(met.map(|(_, mark)| *mark).collect())
+        let matching = inner.marks.range((since - RUNNING_MAX, Marked::Running)..);
+        Ok(matching.map(|(_, mark)| *mark).collect())
     }
 
     async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
@@ -304,16 +304,16 @@ impl HistoryStore for MemoryHistory {
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError> {
         self.health.check()?;
         let mut inner = self.inner();
-        let mut taken = 0;
+        let mut count = 0;
         while let Some(chunk) = inner.chunks.first_entry() {
             let newest = chunk.get().results.iter().map(|r| r.result.started).max();
-            let is_young = newest.is_some_and(|at| at + SEAL_AGE > now);
-            if *chunk.key() > applied || is_young {
+            let is_too_recent = newest.is_some_and(|at| at + SEAL_AGE > now);
+            if *chunk.key() > applied || is_too_recent {
                 break;
             }
             let chunk = chunk.remove();
             for result in chunk.results {
-                taken += 1;
+                count += 1;
                 let r = &result.result;
                 let key = (r.monitor, r.started, r.agent, r.run);
                 let hour = (r.started.floor(HOUR), r.monitor);
@@ -328,7 +328,7 @@ impl HistoryStore for MemoryHistory {
                 inner.results.entry(key).or_insert(result);
             }
         }
-        Ok(taken)
+        Ok(count)
     }
 
     async fn summarise(&self, now: Time) -> Result<bool, StoreError> {
@@ -356,7 +356,7 @@ impl HistoryStore for MemoryHistory {
         let inner = self.inner();
         let mut points = Points::new();
         let hours = span.from..span.results_from.min(span.to);
-        for ((_, hour), regions) in inner.summaries.iter().filter(|((of, _), _)| *of == monitor) {
+        for ((_, hour), regions) in inner.summaries.iter().filter(|((id, _), _)| *id == monitor) {
             for ((region, _), summary) in regions.iter().filter(|_| hours.contains(hour)) {
                 let point = (region.clone(), hour.floor(span.step));
                 points.entry(point).or_default().merge(summary);
@@ -412,7 +412,7 @@ impl HistoryStore for MemoryHistory {
     }
 }
 
-/// What summaries take of a monitor's results in a span.
+/// The timings of a monitor's results that started in `from..to`.
 fn timings<'a>(
     results: impl Iterator<Item = &'a RegionResult>,
     monitor: MonitorId,
@@ -436,8 +436,8 @@ impl Inner {
             HistoryRecord::Event(e) => drop(self.events.insert(e.cursor, e)),
             HistoryRecord::Span(s) => drop(self.spans.insert((s.monitor, s.from, s.agent), s)),
             HistoryRecord::Incident(i) => {
-                let over = outages(&i).into_iter().filter(|one| one.to.is_some());
-                over.for_each(|outage| self.mark(outage));
+                let ended = outages(&i).into_iter().filter(|one| one.to.is_some());
+                ended.for_each(|outage| self.mark(outage));
                 self.incidents.insert((i.decided_at, i.id), *i);
             }
         }

@@ -1,6 +1,5 @@
-//! Both stores in memory: for tests and the simulator. Nothing outlives the process.
-//!
-//! It is also the model that the engines on disk are compared with.
+//! In-memory stores for tests and the simulator. They are also the reference model against which
+//! the persistent stores are tested.
 
 mod history;
 mod pings;
@@ -15,7 +14,7 @@ use super::Stores;
 pub use history::MemoryHistory;
 pub use state::MemoryState;
 
-/// Both stores, empty.
+/// Creates empty state and history stores.
 #[must_use]
 pub fn stores(epoch: Epoch) -> Stores {
     let state = Arc::new(MemoryState::new(epoch));

@@ -1,4 +1,4 @@
-//! Pings in memory.
+//! The ping log, ring buffers and ping bodies of the in-memory history store.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +10,6 @@ use vigilmon_common::id::MonitorId;
 use crate::store::StoredPing;
 use crate::store::history::ping_place;
 
-/// Pings in memory.
 #[derive(Default)]
 pub(super) struct Pings {
     /// Groups by the number of their first ping.
@@ -24,8 +23,8 @@ impl Pings {
         let mut group = Vec::with_capacity(pings.len());
         for StoredPing { ping, body } in pings {
             self.bodies.extend(body.map(|body| (ping.seq, body)));
-            let place = (ping.heartbeat, ping_place(&ping));
-            self.ring.insert(place, ping.clone());
+            let key = (ping.heartbeat, ping_place(&ping));
+            self.ring.insert(key, ping.clone());
             group.push(ping);
         }
         if let Some(first) = group.first() {
@@ -47,8 +46,8 @@ impl Pings {
     }
 
     pub(super) fn of(&self, heartbeat: MonitorId, limit: usize) -> Vec<Ping> {
-        let own = self.ring.range((heartbeat, 0)..=(heartbeat, u8::MAX));
-        let mut pings: Vec<_> = own.map(|(_, ping)| ping.clone()).collect();
+        let entries = self.ring.range((heartbeat, 0)..=(heartbeat, u8::MAX));
+        let mut pings: Vec<_> = entries.map(|(_, ping)| ping.clone()).collect();
         pings.sort_by_key(|ping| Reverse(ping.n));
         pings.truncate(limit);
         pings
@@ -67,7 +66,7 @@ impl Pings {
     }
 
     pub(super) fn remove(&mut self, heartbeat: MonitorId, bodies: &[u64]) {
-        self.ring.retain(|(of, _), _| *of != heartbeat);
+        self.ring.retain(|(id, _), _| *id != heartbeat);
         self.drop_bodies(bodies);
     }
 

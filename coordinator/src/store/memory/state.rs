@@ -1,4 +1,4 @@
-//! The state in memory.
+//! The in-memory implementation of the state store.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -13,7 +13,7 @@ use crate::store::{
     StateStore, StoreError,
 };
 
-/// The state in memory.
+/// A state store for tests and the simulator.
 pub struct MemoryState {
     inner: Mutex<Inner>,
     health: Health,
@@ -25,7 +25,6 @@ struct Inner {
 }
 
 impl MemoryState {
-    /// An empty one.
     #[must_use]
     pub fn new(epoch: Epoch) -> Self {
         Self {
@@ -96,7 +95,7 @@ impl StateStore for MemoryState {
     }
 }
 
-/// What makes an empty state this one.
+/// The changes that rebuild `state` in an empty store.
 fn puts(state: State) -> Vec<Change> {
     // No `..`, so that a new field cannot be forgotten.
     let State {

@@ -1,8 +1,8 @@
-//! A connection to the server that takes writes: the only file that names `tokio_postgres`.
+//! Connections to the PostgreSQL primary. No other file in this crate uses `tokio_postgres`.
 //!
-//! The library waits for ever on a dead network, so each call has a bound. A call that times out or is
-//! cancelled takes its connection with it; the next one connects anew. The caller drives the socket: no
-//! task is needed, and a warning is known to be of its statement.
+//! The library waits indefinitely on a dead network, so every call has a timeout. A call that times
+//! out or is canceled drops its connection, and the next call reconnects. The caller polls the
+//! socket, which needs no extra task and ties each warning to its statement.
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -26,9 +26,9 @@ use tokio_util::either::Either;
 use super::tls::Demand;
 use super::url::{DatabaseUrl, Server};
 
-/// The oldest version of PostgreSQL that will do.
+/// The oldest supported major version of PostgreSQL.
 const VERSION_MIN: i64 = 14;
-/// The server that answered last is asked so much earlier than the others.
+/// How much earlier the last known primary is tried than the other servers.
 const HEAD_START: Duration = Duration::from_millis(250);
 /// How long the other servers may still respond before a new primary replaces the previous one.
 /// Short, because a lease renewal may be waiting.
@@ -41,15 +41,15 @@ pub(super) const UNIQUE_VIOLATION: &str = "23505";
 pub(super) const UNDEFINED_TABLE: &str = "42P01";
 pub(super) const LOCK_NOT_AVAILABLE: &str = "55P03";
 
-/// Why the database did not do something. No text has the password.
+/// A failed database operation. Messages never contain the password.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum DatabaseError {
-    /// It is away, starting or read-only: worth another attempt.
+    /// The database is unreachable, starting or read-only. The operation can be retried.
     #[error("the database is not available: {0}")]
     Unavailable(String),
     #[error("the database is not responding")]
     Timeout,
-    /// An operator has to change something; the text says what.
+    /// A problem that an operator must fix, as described in the message.
     #[error("the database cannot be used: {0}")]
     Refused(String),
     /// A statement failed, with this SQLSTATE.
@@ -89,7 +89,7 @@ impl Value<'_> {
     }
 }
 
-/// A row of an answer. Statements select neither NULL nor numbers other than `bigint`.
+/// A result row. Statements must not select NULL or numeric types other than `bigint`.
 pub(super) struct Row(tokio_postgres::Row);
 
 impl Row {
@@ -110,14 +110,14 @@ impl Row {
     }
 }
 
-/// What the connections of a process share.
+/// The state shared by all connections of a process.
 pub(super) struct Database {
     pub(super) url: DatabaseUrl,
-    /// Which of the URL's servers took writes last.
+    /// The index of the last known primary among the URL's servers.
     primary: AtomicUsize,
 }
 
-/// See the module.
+/// A connection to the primary that is established on demand.
 pub(super) struct Connection {
     database: Arc<Database>,
     open: Option<Open>,
@@ -142,21 +142,21 @@ impl Connection {
         }
     }
 
-    /// Connects unless it is connected; the address of this end.
+    /// Connects if necessary, and returns the local IP address.
     pub(super) async fn connect(&mut self) -> Result<IpAddr, DatabaseError> {
         let open = self.take().await?;
         Ok(self.open.insert(open).local)
     }
 
-    /// Runs one statement, unnamed and as a transaction of its own.
+    /// Runs one unnamed statement in its own transaction.
     pub(super) async fn query(
         &mut self,
         sql: &str,
         values: &[Value<'_>],
-        within: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<Row>, DatabaseError> {
         let mut open = self.take().await?;
-        let done = timeout(within, open.query(sql, values, &self.database.url)).await;
+        let done = timeout(time_limit, open.query(sql, values, &self.database.url)).await;
         let done = done.unwrap_or(Err(DatabaseError::Timeout));
         if matches!(done, Ok(_) | Err(DatabaseError::Statement { .. })) {
             self.open = Some(open);
@@ -191,11 +191,11 @@ impl Open {
         url: &DatabaseUrl,
     ) -> Result<Vec<Row>, DatabaseError> {
         let values: Vec<_> = values.iter().map(Value::typed).collect();
-        let mut answer = Box::pin(self.client.query_typed(sql, &values));
+        let mut response = Box::pin(self.client.query_typed(sql, &values));
         loop {
             let message = tokio::select! {
                 biased;
-                rows = &mut answer => {
+                rows = &mut response => {
                     let rows = rows.map_err(|error| classify(&error, url))?;
                     return Ok(rows.into_iter().map(Row).collect());
                 }
@@ -204,12 +204,12 @@ impl Open {
             match message {
                 // A commit that is cancelled while it waits for a synchronous standby reports
                 // success, with this warning. It may be lost.
-                Some(Ok(AsyncMessage::Notice(said)))
-                    if said.file() == Some("syncrep.c") && said.detail().is_some() =>
+                Some(Ok(AsyncMessage::Notice(notice)))
+                    if notice.file() == Some("syncrep.c") && notice.detail().is_some() =>
                 {
                     return Err(DatabaseError::Refused(format!(
                         "{}; check the database's synchronous standby",
-                        said.message()
+                        notice.message()
                     )));
                 }
                 Some(Ok(_)) => {}
@@ -228,7 +228,7 @@ impl Database {
         })
     }
 
-    /// A connection that is made when it is first used.
+    /// Creates a connection that is established on first use.
     pub(super) fn connection(self: &Arc<Self>) -> Connection {
         Connection {
             database: Arc::clone(self),
@@ -259,7 +259,7 @@ impl Database {
             )
         };
         let mut attempts: FuturesUnordered<_> = (0..self.url.servers.len()).map(attempt).collect();
-        let (mut reasons, mut refusal) = (Vec::new(), None);
+        let (mut reasons, mut rejection) = (Vec::new(), None);
         let mut writable = Vec::new();
         let mut grace = None;
         loop {
@@ -280,8 +280,8 @@ impl Database {
                         grace = Some(Box::pin(sleep(SWITCH_GRACE)));
                     }
                 }
-                Some((_, Err(DatabaseError::Unavailable(why)))) => reasons.push(why),
-                Some((_, Err(other))) => refusal = Some(other),
+                Some((_, Err(DatabaseError::Unavailable(reason)))) => reasons.push(reason),
+                Some((_, Err(other))) => rejection = Some(other),
             }
         }
         if writable.len() > 1 {
@@ -298,7 +298,7 @@ impl Database {
         }
         reasons.sort();
         reasons.dedup();
-        Err(refusal.unwrap_or_else(|| unavailable(reasons.join("; "))))
+        Err(rejection.unwrap_or_else(|| unavailable(reasons.join("; "))))
     }
 
     /// Rejects a split brain, but allows several addresses or poolers for one server.
@@ -343,11 +343,11 @@ impl Database {
             }
         }
         let (client, mut connection) = connected.map_err(|error| match classify(&error, url) {
-            DatabaseError::Unavailable(why)
+            DatabaseError::Unavailable(reason)
                 if server.tls.direct && error.to_string().contains("TLS handshake") =>
             {
                 unavailable(format!(
-                    "{why}; sslnegotiation=direct requires PostgreSQL 17 or later"
+                    "{reason}; sslnegotiation=direct requires PostgreSQL 17 or later"
                 ))
             }
             other => other,
@@ -437,8 +437,8 @@ fn config(url: &DatabaseUrl, server: &Server) -> Config {
     config
 }
 
-fn unavailable(why: impl ToString) -> DatabaseError {
-    DatabaseError::Unavailable(why.to_string())
+fn unavailable(reason: impl ToString) -> DatabaseError {
+    DatabaseError::Unavailable(reason.to_string())
 }
 
 /// Whether `pg_hba.conf` has no rule that allows the connection. Failed authentication can have
@@ -449,17 +449,17 @@ fn is_hba_rejection(error: &Error) -> bool {
     })
 }
 
-/// Tells what passes by itself from what needs an operator.
+/// Distinguishes transient errors from those that an operator must fix.
 fn classify(error: &Error, url: &DatabaseUrl) -> DatabaseError {
-    let Some(said) = error.as_db_error() else {
+    let Some(db_error) = error.as_db_error() else {
         return classify_local(error);
     };
     let [role, database] = url.sql_names();
-    let (code, text) = (said.code().code(), said.message());
+    let (code, text) = (db_error.code().code(), db_error.message());
     let password = format!("correct the URL, or run: ALTER ROLE {role} PASSWORD '…';");
     let remedy = match code {
         "28P01" => password,
-        // PgBouncer has one code for all that it refuses.
+        // PgBouncer uses one code for all rejections.
         "08P01" if text.contains("authentication failed") => password,
         _ if is_hba_rejection(error) => "allow the connection in pg_hba.conf, or match its rule: \
              use sslmode=disable for hostnossl, and sslmode=require or stricter for hostssl"
@@ -487,7 +487,7 @@ fn classify(error: &Error, url: &DatabaseUrl) -> DatabaseError {
     DatabaseError::Refused(format!("{text}; {remedy}"))
 }
 
-/// The same of errors that the library makes itself; it tells them apart by their texts alone.
+/// Classifies client-side errors, which the library distinguishes only by their messages.
 fn classify_local(error: &Error) -> DatabaseError {
     let text = error
         .source()

@@ -1,4 +1,4 @@
-//! One term of a leader: whether it still lasts, for all tasks and threads that act on it.
+//! Tracks whether the leader's lease is still valid, for all tasks and threads that depend on it.
 
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,7 +10,7 @@ use vigilmon_common::cluster::{Hold, Moment};
 use vigilmon_common::id::Epoch;
 use vigilmon_runtime::clock::SharedClock;
 
-/// See the module.
+/// The lease of one leadership term.
 pub struct Lease {
     pub term: i64,
     /// The epoch that began when the database last lost commits, if it ever did.
@@ -41,7 +41,8 @@ impl Lease {
         }
     }
 
-    /// Whether it lasts now. This reads the clocks, so it is true to a process that has just been woken.
+    /// Whether the lease is valid. Reads the clocks, so it is correct even right after the process
+    /// resumes from suspension.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.left().is_some()
@@ -60,7 +61,7 @@ impl Lease {
         })
     }
 
-    /// Waits for its end.
+    /// Waits until the lease expires or ends.
     pub async fn over(&self) {
         while let Some(left) = self.left() {
             self.ended

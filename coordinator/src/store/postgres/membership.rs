@@ -1,11 +1,13 @@
-//! A coordinator among the others: its row, the lease, and noticing that the database lost commits.
+//! Cluster membership, leader election, and detection of lost commits.
 //!
-//! All of it goes over a connection of its own, so that no large write delays a renewal.
+//! These use a dedicated connection, so that large writes cannot delay a lease renewal.
 //!
 //! # Lost commits
-//! An asynchronous standby that is promoted may lack commits that were acknowledged. Each coordinator
-//! remembers the newest claims that it saw. Whoever misses one ends the term and names a new epoch for the
-//! next: agents then send their last results again, and no cursor or notification key is used twice.
+//!
+//! A promoted asynchronous standby may lack acknowledged commits. Each coordinator remembers the
+//! newest claims (fencing records) that it has seen. If one is missing, the coordinator ends the
+//! term and sets a new epoch for the next. Agents then resend their recent results, and no cursor
+//! or idempotency key is reused.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -27,19 +29,19 @@ use super::lease::{Lease, moment};
 use super::session::{Claim, RETRY_AFTER, SeenClaims, Session};
 use super::{DatabaseUrl, schema};
 
-/// How long a statement may take: a renewal that hangs leaves time for another.
+/// The statement timeout, short enough to retry a hung renewal before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What the database says of all coordinators.
+/// The cluster state stored in the database.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub lease: StoredLease,
     pub status: Status,
-    /// The fingerprint of the keys that belong to it; empty while it has none.
+    /// The fingerprint of the cluster's keys. Empty until it is set.
     pub keys: Vec<u8>,
-    /// The token of `context.toml`, sealed; empty before the first leader.
+    /// The encrypted token of `context.toml`. Empty before the first leader.
     pub context: Vec<u8>,
-    /// How many coordinators are not gone.
+    /// The number of recently seen coordinators.
     pub running: i64,
     /// Whether commits were found missing, and no term has begun since.
     pub has_lost_commits: bool,
@@ -51,9 +53,9 @@ pub struct Cluster {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Status {
     Open,
-    /// A copy into it is under way, or was cut off.
+    /// A copy into the database is in progress or was interrupted.
     Copying,
-    /// It was copied into a data folder.
+    /// The data was moved to a data directory.
     Moved,
 }
 
@@ -67,7 +69,7 @@ impl Status {
     }
 }
 
-/// See the module. Each call fails with what the database said, and none is tried again.
+/// This coordinator's membership in the cluster. Calls return database errors without retrying.
 pub struct Membership {
     database: Arc<Database>,
     connection: Mutex<Connection>,
@@ -87,14 +89,14 @@ impl Membership {
         }
     }
 
-    /// Makes the tables where there are none; the address from which this machine reaches the database.
+    /// Creates the tables if necessary. Returns the local IP address of the database connection.
     pub async fn prepare(&self) -> Result<IpAddr, DatabaseError> {
         let mut connection = self.connection.lock().await;
         schema::prepare(&mut connection).await?;
         connection.connect().await
     }
 
-    /// Whether the tables are there.
+    /// Whether the tables exist.
     pub async fn is_prepared(&self) -> Result<bool, DatabaseError> {
         schema::exists(&mut *self.connection.lock().await).await
     }
@@ -107,7 +109,7 @@ impl Membership {
         Ok(!rows.is_empty())
     }
 
-    /// How things stand.
+    /// Checks for lost commits and reads the cluster state.
     pub async fn read(&self) -> Result<Cluster, DatabaseError> {
         self.report_lost_commits().await?;
         let sql = "SELECT l.term, name, address, until > now() AS held, format, status, keys, context,
@@ -162,7 +164,8 @@ impl Membership {
     }
 
     async fn report_lost_commits(&self) -> Result<(), DatabaseError> {
-        // A claim below all that are left was pruned, not lost. One of before the epoch is dealt with.
+        // A claim below all remaining ones was pruned, not lost. Losses before the current epoch
+        // were already handled.
         let sql = "UPDATE vigilmon.leader
                SET epoch = $1, epoch_since = greatest(term, $4) + 1, name = '', until = 'epoch'
              WHERE id = 1 AND EXISTS (
@@ -188,7 +191,8 @@ impl Membership {
         Ok(())
     }
 
-    /// Says that this coordinator runs, and since when in its role. Forgets those that are gone for a day.
+    /// Registers this coordinator as running, in its current role since `since`. Removes members
+    /// not seen for a day.
     pub async fn announce(&self, me: &Member, since: Time) -> Result<(), DatabaseError> {
         let sql = "WITH forgotten AS (DELETE FROM vigilmon.member
                     WHERE seen < now() - interval '1 day' AND (name, address) <> ($1, $2))
@@ -197,7 +201,7 @@ impl Membership {
                SET (version, format, settings, since_ms, clock_ms, seen) = ($3, $4, $5, $6, $7, now())";
         let settings = serde_json::json!(me.settings).to_string();
         let mut connection = self.connection.lock().await;
-        // The time that connecting takes is no error of the clock.
+        // Connect first, so that the connection time does not count as clock skew.
         connection.connect().await?;
         let values = [
             Text(&me.identity.name),
@@ -211,7 +215,7 @@ impl Membership {
         connection.query(sql, &values, TIMEOUT).await.map(drop)
     }
 
-    /// Says that this coordinator has ended in order.
+    /// Deregisters this coordinator after a graceful shutdown.
     pub async fn leave(&self, me: &Identity) -> Result<(), DatabaseError> {
         let sql = "DELETE FROM vigilmon.member WHERE name = $1 AND address = $2";
         self.query(sql, &[Text(&me.name), Text(&me.address)])
@@ -219,19 +223,20 @@ impl Membership {
             .map(drop)
     }
 
-    /// Makes these keys the database's, unless it has some.
+    /// Stores the key fingerprint, unless the database already has one.
     pub async fn offer_keys(&self, fingerprint: &[u8]) -> Result<(), DatabaseError> {
         let sql = "UPDATE vigilmon.leader SET keys = $1 WHERE keys = ''";
         self.query(sql, &[Bytes(fingerprint)]).await.map(drop)
     }
 
-    /// Takes the lease, unless somebody did since it was read. [`Self::keep`] must follow at once.
+    /// Acquires the lease, unless another coordinator has done so since `read`. Call [`Self::keep`]
+    /// immediately afterwards.
     pub async fn take(
         &self,
         me: &Member,
         read: &Cluster,
     ) -> Result<Option<Arc<Lease>>, DatabaseError> {
-        // A term is a time, so that one which went with lost commits is not given out again.
+        // Terms are timestamps, so that a term in lost commits is not reused.
         let sql = "UPDATE vigilmon.leader
                SET term = greatest(term + 1, epoch_since, (extract(epoch FROM now()) * 1000)::bigint),
                    name = $1, address = $2, format = $3, until = now() + $4 * interval '1 s'
@@ -255,7 +260,7 @@ impl Membership {
         }))
     }
 
-    /// Renews a lease until it is over.
+    /// Renews a lease until it ends.
     pub async fn keep(&self, lease: &Lease) {
         let sql = "UPDATE vigilmon.leader SET until = now() + $2 * interval '1 s'
                     WHERE term = $1 AND name <> '' RETURNING id";
@@ -295,7 +300,7 @@ impl Membership {
         self.query(sql, &[Int(lease.term)]).await.map(drop)
     }
 
-    /// Shuts former leaders out, and gives the connections of a term.
+    /// Fences off former leaders, and returns the session for this term.
     pub async fn session(&self, lease: Arc<Lease>) -> Result<Arc<Session>, DatabaseError> {
         Session::seize(&self.database, lease, self.seen.clone())
             .await
@@ -311,7 +316,7 @@ impl Membership {
     }
 }
 
-/// What only the leader asks and changes.
+/// Operations that only the leader performs.
 impl Session {
     /// All coordinators, by name and address.
     pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
@@ -339,7 +344,7 @@ impl Session {
         Ok(self.query(sql, &[]).await?.iter().map(listed).collect())
     }
 
-    /// Leaves the token of `context.toml` for the others.
+    /// Stores the encrypted token of `context.toml` for the other coordinators.
     pub async fn share_context(&self, sealed: &[u8]) -> Result<(), DatabaseError> {
         self.set("context", Bytes(sealed)).await
     }
@@ -348,7 +353,7 @@ impl Session {
         self.set("status", Text(status.as_str())).await
     }
 
-    /// Makes these keys the database's, in place of any others.
+    /// Replaces the stored key fingerprint.
     pub async fn set_keys(&self, fingerprint: &[u8]) -> Result<(), DatabaseError> {
         self.set("keys", Bytes(fingerprint)).await
     }

@@ -1,9 +1,10 @@
-//! Both stores in PostgreSQL, shared by several coordinators of which one writes.
+//! Both stores in PostgreSQL, shared by several coordinators. Only the leader writes.
 //!
-//! Keys and values are the bytes that the embedded stores hold, so one code reads both. `membership` says
-//! who may try to write; `session` keeps everybody else from writing.
+//! Keys and values are the same bytes as in the embedded stores, so the same code reads both.
+//! `membership` elects the leader, and `session` fences off all other writers.
 //!
-//! No advisory locks, LISTEN, named statements or settings of a session: poolers refuse or mix them.
+//! Advisory locks, LISTEN, named statements and session settings are avoided, because connection
+//! poolers reject them or mix them up between clients.
 
 use std::sync::Arc;
 
@@ -33,10 +34,10 @@ pub(super) use state::PostgresTree;
 pub(super) use tables::PostgresTables;
 pub use url::DatabaseUrl;
 
-/// Opens both stores for a term; `fresh` is the epoch of new ones.
+/// Opens both stores for a leadership term. New stores get the epoch `fresh`.
 ///
 /// # Errors
-/// The term ended meanwhile, or the history cannot be read.
+/// The term has ended, or the history cannot be read.
 pub async fn open(
     session: Arc<Session>,
     fresh: Epoch,

@@ -1,4 +1,5 @@
-//! The tables, all in the schema `vigilmon`. Those of the history are made when they are first written.
+//! Creates and drops the tables of the `vigilmon` schema. History tables are created on first
+//! write.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use super::connection::{Connection, DatabaseError};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One statement, so that all exists or nothing.
+/// A single statement, so that it is atomic.
 const CREATE: &str = "DO $$ BEGIN
     IF to_regnamespace('vigilmon') IS NULL THEN CREATE SCHEMA vigilmon; END IF;
     IF to_regclass('vigilmon.leader') IS NOT NULL THEN RETURN; END IF;
@@ -36,7 +37,8 @@ EXCEPTION WHEN unique_violation OR duplicate_schema OR duplicate_table OR duplic
     NULL;
 END $$";
 
-/// The SQL that gives this role the rights that it lacks. It must own the tables, to drop old days.
+/// Selects the statements that would grant this role its missing privileges. The role must own the
+/// tables to drop expired days.
 const MISSING_RIGHTS: &str = "
     SELECT format('GRANT USAGE, CREATE ON SCHEMA vigilmon TO %I;', current_user) AS remedy
       FROM pg_namespace WHERE nspname = 'vigilmon'
@@ -45,7 +47,7 @@ const MISSING_RIGHTS: &str = "
     SELECT format('ALTER TABLE vigilmon.%I OWNER TO %I;', tablename, current_user)
       FROM pg_tables WHERE schemaname = 'vigilmon' AND NOT pg_has_role(tableowner, 'USAGE')";
 
-/// Checks the rights, and makes the tables unless they are there.
+/// Checks the privileges, and creates the tables if necessary.
 pub(super) async fn prepare(connection: &mut Connection) -> Result<(), DatabaseError> {
     let missing = connection.query(MISSING_RIGHTS, &[], TIMEOUT).await?;
     if !missing.is_empty() {
@@ -63,7 +65,7 @@ pub(super) async fn exists(connection: &mut Connection) -> Result<bool, Database
     Ok(!connection.query(sql, &[], TIMEOUT).await?.is_empty())
 }
 
-/// Values are compact already: to compress them would cost the database CPU for little.
+/// Disables compression: values are already compact, so it would cost CPU for little gain.
 pub(super) fn create_history(table: &str) -> String {
     format!(
         "DO $$ BEGIN
@@ -74,7 +76,7 @@ pub(super) fn create_history(table: &str) -> String {
     )
 }
 
-/// Gives up soon: while it waits behind a `pg_dump`, all readers wait behind it.
+/// Uses a short lock timeout, because a `DROP` that waits for `pg_dump` blocks all readers.
 pub(super) fn drop_history(table: &str) -> String {
     format!(
         "DO $$ BEGIN SET LOCAL lock_timeout = '2s'; DROP TABLE IF EXISTS vigilmon.{table}; END $$"

@@ -1,16 +1,15 @@
-//! The connections of one term, and the fencing of its writes.
+//! The connections of one leadership term, and write fencing.
 //!
-//! Every write is one statement, so a process that is stopped holds no lock. It inserts the next number of
-//! a log, its *claim*, together with the data. A new leader claims the next number before it reads.
+//! Every write is a single statement, so a suspended process holds no lock. Along with the data, it
+//! inserts a *claim*: the next sequence number of a log. A new leader claims the next number before
+//! it reads. A write has four outcomes:
+//! - A row is returned: the write was committed.
+//! - This term has the number: the write was committed before the connection broke.
+//! - Another term has the number: there is a new leader, and nothing was written.
+//! - No row is returned: the database lost the previous claim.
 //!
-//! | answer to a write             | meaning                                            |
-//! |-------------------------------|----------------------------------------------------|
-//! | a row                         | committed                                          |
-//! | number taken, by this term    | committed before the connection broke              |
-//! | number taken, by another term | another coordinator leads; nothing was written     |
-//! | no row                        | the claim before it is gone: the database lost it  |
-//!
-//! Claims are inserted rows, not a counter: behind a `pg_dump` a row gets slower with each update.
+//! Claims are inserted rows, not a counter, because each update of a row gets slower while
+//! `pg_dump` runs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -26,23 +25,23 @@ use super::connection::Value::{Bytes, Int, List, Text};
 use super::connection::{Connection, Database, DatabaseError, Row, UNIQUE_VIOLATION, Value};
 use crate::store::error::Cause;
 
-/// Connections for reading; with one for each line and that of the lease they are eight.
+/// The number of read connections. With one per claim log and one for the lease, the total is
+/// eight.
 const READERS: usize = 4;
-/// How long a statement may take at first: a server that died says nothing. Doubled with each attempt,
-/// so that a large one gets through.
+/// The initial statement timeout, which detects a dead server. It doubles with each attempt, so
+/// that large statements can finish.
 const TIMEOUT_FIRST: Duration = Duration::from_secs(5);
 const TIMEOUT_MAX: Duration = Duration::from_secs(40);
-/// Between two attempts.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// Claims of a line that are kept at least.
+/// The minimum number of claims retained per log.
 const CLAIMS_KEPT: i64 = 1000;
 
-/// A log of claims. Writes of different lines do not wait for each other.
+/// An independent sequence of claims (`line` in SQL). Writes to different logs run concurrently.
 #[derive(Clone, Copy)]
 pub(super) enum Line {
     State,
     History,
-    /// Sealing and summarising: large, and nobody waits for them.
+    /// Sealing and summarizing, whose writes are large and not latency-sensitive.
     Background,
 }
 
@@ -52,7 +51,7 @@ pub(super) struct Claim {
     pub(super) no: i64,
 }
 
-/// The newest claim of each line that this process has made or read.
+/// The newest claim of each log that this process has written or read.
 #[derive(Clone, Default)]
 pub(super) struct SeenClaims(Arc<std::sync::Mutex<[Claim; 3]>>);
 
@@ -67,10 +66,11 @@ impl SeenClaims {
     }
 }
 
-/// The new values of one table by key; `None` removes. A map, since `ON CONFLICT` refuses a key twice.
+/// One table's new values by key, where `None` deletes. A map, because `ON CONFLICT` rejects
+/// duplicate keys.
 pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
-/// See the module.
+/// The database connections of one leadership term.
 pub struct Session {
     lease: Arc<Lease>,
     writers: [Mutex<Writer>; 3],
@@ -84,12 +84,12 @@ struct Writer {
     connection: Connection,
     /// The number of the last claim.
     no: i64,
-    /// What was stored with it.
+    /// The commit number stored with that claim.
     upto: i64,
 }
 
 impl Session {
-    /// Claims the next number of each line: from then on no former leader can write.
+    /// Claims the next number of each log, after which no former leader can write.
     pub(super) async fn seize(
         database: &Arc<Database>,
         lease: Arc<Lease>,
@@ -141,7 +141,7 @@ impl Session {
         error
     }
 
-    /// Waits for a call on a thread of the stores. Its failure ends the term.
+    /// Blocks a store thread on `call`. A failure ends the term.
     pub(super) fn wait<T>(
         &self,
         call: impl Future<Output = Result<T, DatabaseError>>,
@@ -158,7 +158,7 @@ impl Session {
         values: &[Value<'_>],
     ) -> Result<Vec<Row>, DatabaseError> {
         let _permit = self.free_readers.acquire().await;
-        // The first that is free, so that further ones connect only under load.
+        // Use the first free connection, so that the others connect only under load.
         let free = self
             .readers
             .iter()
@@ -169,12 +169,12 @@ impl Session {
         {
             return self.retried(&mut free, sql, values).await;
         }
-        // A role may be allowed fewer connections than that.
+        // The role's connection limit may not allow all readers.
         self.retried(&mut *self.readers[0].lock().await, sql, values)
             .await
     }
 
-    /// Bytes of the tables whose names begin so. Blocks.
+    /// The size in bytes of the tables whose names start with `prefix`. Blocks.
     pub(super) fn size(&self, prefix: &str) -> Result<u64, Cause> {
         let sql = "SELECT coalesce(pg_total_relation_size(oid), 0) AS size FROM pg_class
              WHERE relnamespace = 'vigilmon'::regnamespace AND relkind = 'r' AND starts_with(relname, $1)";
@@ -189,12 +189,12 @@ impl Session {
         Ok(rows.first().map(|row| row.bytes("v").to_vec()))
     }
 
-    /// The number that was stored with the last claim of a line. Blocks.
+    /// The commit number stored with a log's last claim. Blocks.
     pub(super) fn upto(&self, line: Line) -> i64 {
         self.writers[line as usize].blocking_lock().upto
     }
 
-    /// Changes tables, all or none, unless another coordinator has taken over.
+    /// Applies the changes atomically, unless another coordinator has become the leader.
     pub(super) async fn write(
         &self,
         line: Line,
@@ -229,24 +229,24 @@ impl Session {
         Ok(())
     }
 
-    /// Sends a statement until it is answered. The term ends where it never is.
+    /// Retries a statement until the server responds. Ends the term if the retries are exhausted.
     async fn retried(
         &self,
         connection: &mut Connection,
         sql: &str,
         values: &[Value<'_>],
     ) -> Result<Vec<Row>, DatabaseError> {
-        let mut within = TIMEOUT_FIRST;
+        let mut time_limit = TIMEOUT_FIRST;
         let mut failing = None;
         loop {
-            let answer = tokio::select! {
+            let response = tokio::select! {
                 biased;
                 () = self.lease.over() => return Err(DatabaseError::TermOver),
-                answer = connection.query(sql, values, within) => answer,
+                response = connection.query(sql, values, time_limit) => response,
             };
-            match answer {
-                Ok(_) | Err(DatabaseError::Statement { .. }) => return answer,
-                Err(DatabaseError::Timeout) if within < TIMEOUT_MAX => within *= 2,
+            match response {
+                Ok(_) | Err(DatabaseError::Statement { .. }) => return response,
+                Err(DatabaseError::Timeout) if time_limit < TIMEOUT_MAX => time_limit *= 2,
                 Err(DatabaseError::Unavailable(_))
                     if failing.get_or_insert_with(Stopwatch::start).elapsed() < HOLD =>
                 {
@@ -258,7 +258,8 @@ impl Session {
     }
 }
 
-/// A fenced write. `values` has line, number, term and `upto` of the claim, and gets the data.
+/// Builds a fenced write. `values` must hold the claim's log, number, term and `upto`. The data is
+/// appended to it.
 fn statement<'a>(tables: &[(String, &'a Changes)], values: &mut Vec<Value<'a>>) -> String {
     let mut sql =
         "WITH claimed AS (INSERT INTO vigilmon.claim SELECT line, $2, term, $4 FROM vigilmon.claim
@@ -281,7 +282,7 @@ fn statement<'a>(tables: &[(String, &'a Changes)], values: &mut Vec<Value<'a>>) 
         }
         if !keys.is_empty() {
             let rows = match keys[..] {
-                // A group of results, the commonest write: the database plans this faster.
+                // The most common write is one result group, and PostgreSQL plans this form faster.
                 [key] => format!("{}, {} FROM claimed", bind(Bytes(key)), bind(Bytes(new[0]))),
                 _ => format!(
                     "unnest({}), unnest({}) FROM claimed",

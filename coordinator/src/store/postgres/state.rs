@@ -1,5 +1,5 @@
-//! The state as one table. The number of its newest commit stands in the claim: as a row of the table
-//! every commit would update it.
+//! The state store's backend on PostgreSQL. The newest commit number is stored in the claim,
+//! because every commit would otherwise update the same row.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::store::{CommitNo, Entry, HistoryNo};
 
 const TABLE: &str = "state";
 
-/// See the module.
+/// The `vigilmon.state` table.
 pub(in crate::store) struct PostgresTree(pub(in crate::store) Arc<Session>);
 
 impl PostgresTree {
@@ -26,7 +26,7 @@ impl PostgresTree {
         self.0.get(TABLE, key)
     }
 
-    /// Up to which group results were applied.
+    /// The number of the last applied result group.
     pub(super) fn applied(&self) -> Result<HistoryNo, Cause> {
         let applied = self.get(&applied_key())?.map(|value| read_number(&value));
         Ok(HistoryNo(

@@ -1,8 +1,8 @@
-//! The tables of the history, each a table of the database.
+//! The history store's backend on PostgreSQL, with one database table per history table.
 //!
-//! A scan reads a page, gives its connection back and then shows the rows: whoever is shown them may read
-//! too. The groups of results that this term wrote are also kept in memory until they are sealed, since
-//! every page of a monitor looks through all of them.
+//! A scan reads a page and releases its connection before calling the visitor, which may run its
+//! own queries. Result groups written in this term are cached until they are sealed, because every
+//! query for a monitor's results scans all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
@@ -17,21 +17,21 @@ use crate::store::error::Cause;
 use crate::store::tables::{END, Put, Show, Table, Tables};
 
 const PREFIX: &str = "history_";
-/// Rows of a scan's first page; most scans end there. Pages grow while they have few bytes.
+/// The row count of a scan's first page, where most scans end. Pages grow until they reach
+/// `PAGE_BYTES`.
 const PAGE_FIRST: usize = 32;
 const PAGE_MAX: usize = 2048;
 const PAGE_BYTES: usize = 512 << 10;
-/// Bytes of groups in memory; older ones are read from the database.
+/// The size limit of the result group cache. Older groups are read from the database.
 const RECENT_BYTES: usize = 128 << 20;
 
-/// See the module.
 pub(in crate::store) struct PostgresTables {
     session: Arc<Session>,
     existing: Mutex<BTreeSet<Table>>,
     recent: Mutex<Recent>,
 }
 
-/// The end of the log: all its groups from the first one here on. Their keys only grow.
+/// A cache of the log's tail, without gaps. Keys increase monotonically.
 #[derive(Default)]
 struct Recent {
     groups: BTreeMap<Vec<u8>, Arc<[u8]>>,
@@ -103,7 +103,7 @@ impl PostgresTables {
         let values = [Bytes(from), Bytes(to), Int(rows as i64)];
         self.session.wait(async {
             match self.session.query(&sql, &values).await {
-                // A day that was dropped just now.
+                // The day's table was dropped concurrently.
                 Err(error) if error.is(UNDEFINED_TABLE) => Ok(Vec::new()),
                 other => other,
             }
@@ -118,9 +118,9 @@ impl PostgresTables {
         show: &mut Show<'_>,
     ) -> Result<ControlFlow<()>, Cause> {
         let (mut from, mut to) = (from.to_vec(), to.to_vec());
-        let mut wanted = PAGE_FIRST;
+        let mut page_size = PAGE_FIRST;
         loop {
-            let rows = self.page(table, (&from, &to), is_reverse, wanted)?;
+            let rows = self.page(table, (&from, &to), is_reverse, page_size)?;
             let mut bytes = 0;
             for row in &rows {
                 let value = row.bytes("v");
@@ -129,13 +129,13 @@ impl PostgresTables {
                     return Ok(Break(()));
                 }
             }
-            match rows.get(wanted - 1).map(|last| last.bytes("k")) {
+            match rows.get(page_size - 1).map(|last| last.bytes("k")) {
                 None => return Ok(Continue(())),
                 Some(last) if is_reverse => to = last.to_vec(),
                 Some(last) => from = [last, &[0]].concat(),
             }
             if bytes < PAGE_BYTES {
-                wanted = PAGE_MAX.min(wanted * 4);
+                page_size = PAGE_MAX.min(page_size * 4);
             }
         }
     }

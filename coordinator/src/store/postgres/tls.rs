@@ -1,4 +1,4 @@
-//! TLS to the database: what each `sslmode` of libpq verifies.
+//! TLS for database connections, with the verification that each libpq `sslmode` requires.
 
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
@@ -24,7 +24,7 @@ use crate::tls::Certificate;
 const BIT_STRING: u8 = 0x03;
 const SEQUENCE: u8 = 0x30;
 
-/// The authorities of the system, or those of Mozilla where it has none.
+/// The system's root CAs, or Mozilla's if the system has none.
 static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -34,7 +34,7 @@ static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
     roots
 });
 
-/// How much TLS, or channel binding, is wanted.
+/// Whether TLS or channel binding is used.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Demand {
     Disable,
@@ -43,8 +43,8 @@ pub(super) enum Demand {
 }
 
 impl Demand {
-    pub(super) fn of(word: &str) -> Self {
-        match word {
+    pub(super) fn of(mode: &str) -> Self {
+        match mode {
             "disable" => Self::Disable,
             "allow" | "prefer" => Self::Prefer,
             _ => Self::Require,
@@ -52,7 +52,7 @@ impl Demand {
     }
 }
 
-/// TLS to one server.
+/// The TLS settings for one server.
 #[derive(Clone, Debug)]
 pub(super) struct Tls {
     pub(super) demand: Demand,
@@ -61,7 +61,7 @@ pub(super) struct Tls {
     pub(super) config: ClientConfig,
 }
 
-/// What the files of a URL hold.
+/// The certificates loaded from the files that a URL specifies.
 #[derive(Default)]
 pub(super) struct Files {
     /// `sslrootcert`; empty for `system`.
@@ -114,7 +114,7 @@ impl Files {
             .clone()
             .or(mode.starts_with("verify").then(Vec::new));
         let verifier = Verifier {
-            // Anybody gets a certificate of the system's authorities for some name.
+            // Anyone can get a certificate from a public CA, so system roots need a hostname check.
             checks_name: mode == "verify-full" || trusted.as_ref().is_some_and(Vec::is_empty),
             trusted,
             algorithms: provider.signature_verification_algorithms,
@@ -143,7 +143,7 @@ impl Files {
 
 #[derive(Debug)]
 struct Verifier {
-    /// `None`: any certificate will do. Empty: the system's authorities.
+    /// `None` accepts any certificate. An empty list selects the system's CAs.
     trusted: Option<Vec<CertificateDer<'static>>>,
     checks_name: bool,
     algorithms: WebPkiSupportedAlgorithms,
@@ -179,23 +179,24 @@ impl Verifier {
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         // Parsing rejects X.509 version 1, so parse only if there is something to verify.
-        let parsed = || ParsedCertificate::try_from(shown);
-        // A self-signed certificate is trusted by being named: webpki takes no authority for a server.
+        let parsed = || ParsedCertificate::try_from(end_entity);
+        // Trust a listed self-signed certificate directly, because webpki rejects a CA certificate
+        // as a server certificate.
         if let Some(trusted) = self
             .trusted
             .as_ref()
-            .filter(|all| all.iter().all(|one| **one != **shown))
+            .filter(|all| all.iter().all(|one| **one != **end_entity))
         {
-            let mut own = RootCertStore::empty();
-            own.add_parsable_certificates(trusted.iter().cloned());
-            let roots = if trusted.is_empty() { &*SYSTEM } else { &own };
+            let mut custom_roots = RootCertStore::empty();
+            custom_roots.add_parsable_certificates(trusted.iter().cloned());
+            let roots = if trusted.is_empty() { &*SYSTEM } else { &custom_roots };
             verify_server_cert_signed_by_trust_anchor(
                 &parsed()?,
                 roots,
@@ -213,11 +214,11 @@ impl ServerCertVerifier for Verifier {
     fn verify_tls12_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        end_entity: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let Some((key_type, key)) = self.fallback_key(shown) else {
-            return verify_tls12_signature(message, shown, signature, &self.algorithms);
+        let Some((key_type, key)) = self.fallback_key(end_entity) else {
+            return verify_tls12_signature(message, end_entity, signature, &self.algorithms);
         };
         // rustls has no raw-key variant for TLS 1.2, where a scheme can map to several curves.
         let is_valid = self
@@ -241,11 +242,11 @@ impl ServerCertVerifier for Verifier {
     fn verify_tls13_signature(
         &self,
         message: &[u8],
-        shown: &CertificateDer<'_>,
+        end_entity: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let Some((key_type, key)) = self.fallback_key(shown) else {
-            return verify_tls13_signature(message, shown, signature, &self.algorithms);
+        let Some((key_type, key)) = self.fallback_key(end_entity) else {
+            return verify_tls13_signature(message, end_entity, signature, &self.algorithms);
         };
         let spki = public_key_to_spki(&key_type, key);
         verify_tls13_signature_with_raw_key(message, &spki, signature, &self.algorithms)

@@ -1,7 +1,7 @@
-//! The URL of a database, as libpq reads it and providers hand it out.
+//! Parses PostgreSQL connection URLs in the format of libpq and hosting providers.
 //!
-//! Problems never quote the user, a host, a port or the database: in a mistyped URL any of them may be a
-//! part of the password.
+//! Errors never quote the user, host, port or database, because in a mistyped URL any of them may
+//! contain part of the password.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +20,7 @@ const SHAPE: &str = "use postgres://USER:PASSWORD@HOST:PORT/DATABASE";
 /// Characters that are percent-encoded when a socket directory is displayed.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
-/// The parameters, each with the words that it takes; none: any text.
+/// The supported parameters and their allowed values. An empty list allows any value.
 const PARAMETERS: [(&str, &[&str]); 24] = [
     (
         "sslmode",
@@ -47,7 +47,7 @@ const PARAMETERS: [(&str, &[&str]); 24] = [
     ("connect_timeout", &[]),
     ("application_name", &[]),
     ("options", &[]),
-    // These two ask for what is done anyway: a server that writes, and no named statements.
+    // These two have no effect: the client always uses the primary and unnamed statements.
     ("target_session_attrs", &["any", "read-write", "primary"]),
     ("pgbouncer", &["true", "false"]),
     // Only values that allow what the client always does: no GSSAPI encryption, and UTF-8.
@@ -61,7 +61,7 @@ const PARAMETERS: [(&str, &[&str]); 24] = [
     ("tcp_user_timeout", &[]),
 ];
 
-/// Where a database is and how to get in. Neither `Display` nor `Debug` shows the password.
+/// A database's addresses and credentials. Neither `Display` nor `Debug` shows the password.
 #[derive(Clone, Debug)]
 pub struct DatabaseUrl {
     pub(super) servers: Vec<Server>,
@@ -76,7 +76,7 @@ pub struct DatabaseUrl {
 
 #[derive(Clone, Debug)]
 pub(super) struct Server {
-    /// A name, an address, or the folder of a Unix socket.
+    /// A hostname, an IP address, or the directory of a Unix socket.
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) tls: Tls,
@@ -96,10 +96,10 @@ impl fmt::Display for Server {
 }
 
 impl DatabaseUrl {
-    /// Reads a URL and the files that it names; problems are of `place`.
+    /// Parses a URL and loads the files that it specifies. `place` names the setting in errors.
     ///
     /// # Errors
-    /// All that is wrong with it.
+    /// All problems found in the URL.
     pub fn parse(text: &str, place: &str) -> Result<Self, Problems> {
         let mut problems = Problems::none();
         let text = text.trim().trim_matches(['"', '\'']);
@@ -112,17 +112,17 @@ impl DatabaseUrl {
         let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
-        let mut given = parameters(query, place, &mut problems);
-        let addresses = addresses(hosts, given.get("host").map(String::as_str));
+        let mut params = parameters(query, place, &mut problems);
+        let addresses = addresses(hosts, params.get("host").map(String::as_str));
         for (name, part) in [
             ("user", user),
             ("password", password),
             ("host", hosts),
             ("dbname", database),
         ] {
-            given.entry(name).or_insert_with(|| decoded(part));
+            params.entry(name).or_insert_with(|| decoded(part));
         }
-        if given
+        if params
             .iter()
             .any(|(name, value)| *name != "password" && value.contains("password="))
         {
@@ -134,7 +134,7 @@ impl DatabaseUrl {
             return Err(problems);
         }
         let get = |name| {
-            given
+            params
                 .get(name)
                 .map(String::as_str)
                 .filter(|value| !value.is_empty())
@@ -202,7 +202,7 @@ impl DatabaseUrl {
         })
     }
 
-    /// The role and the database as SQL names them, for remedies.
+    /// The role and the database as quoted SQL identifiers, for error hints.
     pub(super) fn sql_names(&self) -> [String; 2] {
         let quoted = |name: &String| format!("\"{}\"", name.replace('"', "\"\""));
         [&self.user, &self.database].map(|name| name.as_ref().map_or("NAME".to_owned(), quoted))
@@ -230,7 +230,7 @@ fn split_credentials(text: &str) -> (&str, &str) {
 }
 
 fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'static str, String> {
-    let mut given = BTreeMap::new();
+    let mut params = BTreeMap::new();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let Some((name, value)) = pair.split_once('=') else {
             problems.add(
@@ -240,7 +240,7 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             );
             continue;
         };
-        let Some((name, words)) = PARAMETERS.into_iter().find(|(known, _)| *known == name) else {
+        let Some((name, allowed)) = PARAMETERS.into_iter().find(|(known, _)| *known == name) else {
             let known = PARAMETERS.map(|(name, _)| name).join(", ");
             problems.add(
                 place,
@@ -250,10 +250,10 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             continue;
         };
         let value = decoded(value);
-        if words.is_empty() {
-            given.insert(name, value);
-        } else if let Some(word) = words.iter().find(|word| word.eq_ignore_ascii_case(&value)) {
-            given.insert(name, (*word).to_owned());
+        if allowed.is_empty() {
+            params.insert(name, value);
+        } else if let Some(word) = allowed.iter().find(|word| word.eq_ignore_ascii_case(&value)) {
+            params.insert(name, (*word).to_owned());
         } else {
             // What follows a wrong separator may be the password.
             let word = value.split(['?', ';', ' ', '=']).next().unwrap_or_default();
@@ -261,11 +261,11 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
             problems.add(
                 place,
                 format!("`{word}{more}` is not a valid value for {name}"),
-                format!("use one of {}", words.join(", ")),
+                format!("use one of {}", allowed.join(", ")),
             );
         }
     }
-    given
+    params
 }
 
 /// The decoded addresses, each with its port if that had to be split off before decoding.
@@ -318,11 +318,11 @@ fn host_and_port(text: &str, default_port: &str) -> Result<(String, u16), &'stat
     }
 }
 
-/// Unlike libpq, this verifies by default whatever leaves the machine.
-fn ssl_mode<'a>(given: Option<&'a str>, host: &str) -> &'a str {
+/// Unlike libpq, defaults to full verification for remote hosts.
+fn ssl_mode<'a>(configured: Option<&'a str>, host: &str) -> &'a str {
     let is_loopback = host.eq_ignore_ascii_case("localhost")
         || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-    match given {
+    match configured {
         _ if host.starts_with('/') => "disable",
         Some(mode) => mode,
         None if is_loopback => "prefer",

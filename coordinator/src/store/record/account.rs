@@ -1,4 +1,4 @@
-//! Accounts, members, sessions and one-time links as records.
+//! Storage encoding of accounts, members, sessions and one-time links.
 
 use vigilmon_common::account::{
     Account, Identity, Invitation, Link, LinkPurpose, Member, Session, Totp,

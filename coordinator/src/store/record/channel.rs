@@ -1,4 +1,4 @@
-//! Channels and routes as records.
+//! Storage encoding of channels and routes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Regions, agents and tokens as records.
+//! Storage encoding of regions, agents and tokens.
 
 use vigilmon_common::id::{AgentId, TokenId};
 use vigilmon_common::name::composed;

@@ -1,5 +1,5 @@
-//! Heartbeats as records, and what decides on them. Nothing of a specification is secret; its
-//! tokens come sealed.
+//! Storage encoding of heartbeats and their durable state. Specifications contain no secrets, and
+//! tokens are already encrypted.
 
 use std::time::Duration;
 
@@ -74,8 +74,8 @@ impl Stored for Heartbeat {
     }
 }
 
-/// What was stored passes the same door as what users give; only references are taken as they
-/// are, since what they name may be gone by now.
+/// Validates a stored specification like user input. References are not checked, because their
+/// targets may have been removed.
 fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
     let is_cron = m.every_ms.is_none();
     let channel = |c: &bytes::Bytes| Ok(id(c, ChannelId::from_bytes)?.to_string());
@@ -141,7 +141,7 @@ impl Stored for PingKeyRecord {
     }
 }
 
-/// What decides on a heartbeat, as a message: of the open incident only the id.
+/// Encodes a heartbeat's durable state. Only the ID of the open incident is stored.
 pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
     let open = durable.incidents.open.as_ref();
     let last_signal = durable.last_ping.map(|last| signal_code(last.signal));
@@ -185,7 +185,7 @@ pub(super) fn durable_message(durable: &Durable) -> pb::HeartbeatDurable {
     }
 }
 
-/// What decides on the heartbeat with this key, and the id of its open incident.
+/// Decodes a heartbeat's ID, its durable state, and the ID of its open incident.
 pub(super) fn durable(
     key: &[u8],
     value: &[u8],
@@ -235,16 +235,16 @@ pub(super) fn durable(
     Ok((id(key, MonitorId::from_bytes)?, durable, open))
 }
 
-/// What decides on a heartbeat in a store that has none of the pings of before. A miss that our own
-/// downtime excused is over where the incident that told of it is, up to `told_until`: the ping
-/// that ended it is one of those.
-pub(super) fn without_pings(value: &[u8], told_until: Option<Time>) -> Option<Vec<u8>> {
+/// Rewrites a heartbeat's durable state for a store without its earlier pings. A deadline missed
+/// during coordinator downtime is cleared if it was due by `recovered_at`, when the downtime
+/// incident recovered, because the ping that cleared it is among those lost.
+pub(super) fn without_pings(value: &[u8], recovered_at: Option<Time>) -> Option<Vec<u8>> {
     let mut m: pb::HeartbeatDurable = unframe(value).ok()?;
     m.seq = 0;
     m.bodies.clear();
-    let is_over = |due_ms| told_until.is_some_and(|until| time(due_ms) <= until);
+    let is_over = |due_ms| recovered_at.is_some_and(|until| time(due_ms) <= until);
     if let Some(miss) = m.unobserved.take_if(|miss| is_over(miss.due_ms)) {
-        // The next ping goes on being counted from the end of that downtime.
+        // The next deadline is still measured from the end of that downtime.
         m.anchor_ms = m.anchor_ms.max(miss.spell.map(|spell| spell.to_ms));
     }
     Some(frame(&m))

@@ -1,4 +1,4 @@
-//! Audit entries, deliveries, assignment spans and events as records.
+//! Storage encoding of audit entries, deliveries, assignment spans and events.
 
 use std::time::Duration;
 

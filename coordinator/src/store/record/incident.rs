@@ -1,4 +1,4 @@
-//! Incidents as records: every transition with its evidence.
+//! Storage encoding of incidents, including every transition and its evidence.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The mailings of status pages as records. The page's ID is in the key.
+//! Storage encoding of status page mailings. The page's ID is in the key.
 
 use bytes::Bytes;
 use vigilmon_common::id::{MonitorId, SilenceId, StatusPageId};

@@ -1,4 +1,4 @@
-//! What uptime is made of, as records.
+//! Storage encoding of marks, the periods from which uptime is calculated.
 
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::uptime::{Mark, Marked};
@@ -24,8 +24,8 @@ impl Stored for Mark {
     }
 
     fn from_message(m: pb::Mark) -> Result<Self, Invalid> {
-        let monitor = m.monitor.map(|of| id(&of, MonitorId::from_bytes));
-        let incident = m.incident.map(|of| id(&of, IncidentId::from_bytes));
+        let monitor = m.monitor.map(|bytes| id(&bytes, MonitorId::from_bytes));
+        let incident = m.incident.map(|bytes| id(&bytes, IncidentId::from_bytes));
         let what = match (monitor.transpose()?, incident.transpose()?) {
             (None, None) => Marked::Running,
             (Some(monitor), None) => Marked::Unjudged(monitor),

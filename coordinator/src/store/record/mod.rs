@@ -1,7 +1,8 @@
-//! Records as bytes: a version byte and a message of `vigilmon.store.v1`.
+//! Encodes and decodes stored records: a version byte, followed by a `vigilmon.store.v1` protobuf
+//! message.
 //!
-//! Engines on disk keep what this module makes and know nothing of its meaning. A record that
-//! this version cannot read is an error with its name, never a guess.
+//! Storage engines treat records as opaque bytes. An unreadable record always causes an error that
+//! includes its type.
 
 use bytes::Bytes;
 use prost::Message;
@@ -35,43 +36,38 @@ pub(super) mod summaries;
 pub use monitor::{Plain, Seal, SealError};
 pub(super) use packs::RECORDS_PER_PACK;
 
-/// The layout of all records. Another one comes with code that still reads this one.
+/// The layout version of all records. Code that adds a version must still read this one.
 const VERSION: u8 = 1;
 
-/// Why bytes are not the record that they should be.
+/// A decoding error.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Invalid(pub(super) String);
 
 impl Invalid {
-    fn new(what: impl std::fmt::Display) -> Self {
-        Self(what.to_string())
+    fn new(message: impl std::fmt::Display) -> Self {
+        Self(message.to_string())
     }
 }
 
-/// Something that is stored as one message.
+/// A type that is stored as one protobuf message.
 pub(super) trait Stored: Sized {
-    /// Its message.
     type Message: Message + Default;
-    /// What errors call it.
+    /// The record type's name in error messages.
     const NAME: &'static str;
-    /// As a message.
     fn to_message(&self) -> Self::Message;
-    /// From a message.
     fn from_message(message: Self::Message) -> Result<Self, Invalid>;
 }
 
-/// A record's bytes.
 pub(super) fn encode<T: Stored>(record: &T) -> Vec<u8> {
     frame(&record.to_message())
 }
 
-/// A record from its bytes.
 pub(super) fn decode<T: Stored>(bytes: &[u8]) -> Result<T, Invalid> {
     T::from_message(unframe(bytes)?)
 }
 
-/// A message behind the version byte.
+/// Encodes a message, prefixed with the version byte.
 pub(super) fn frame(message: &impl Message) -> Vec<u8> {
     let mut out = Vec::with_capacity(1 + message.encoded_len());
     out.push(VERSION);
@@ -81,12 +77,12 @@ pub(super) fn frame(message: &impl Message) -> Vec<u8> {
     out
 }
 
-/// The message behind the version byte.
+/// The inverse of `frame`.
 pub(super) fn unframe<M: Message + Default>(bytes: &[u8]) -> Result<M, Invalid> {
     M::decode(versioned(bytes)?).map_err(Invalid::new)
 }
 
-/// What is behind the version byte.
+/// Checks and strips the version byte.
 fn versioned(bytes: &[u8]) -> Result<&[u8], Invalid> {
     match bytes.split_first() {
         Some((&VERSION, rest)) => Ok(rest),
@@ -95,7 +91,7 @@ fn versioned(bytes: &[u8]) -> Result<&[u8], Invalid> {
     }
 }
 
-/// An id from its 16 bytes.
+/// Decodes a 16-byte ID.
 fn id<I>(bytes: &[u8], make: fn([u8; 16]) -> I) -> Result<I, Invalid> {
     let bytes = <[u8; 16]>::try_from(bytes);
     bytes
@@ -103,26 +99,24 @@ fn id<I>(bytes: &[u8], make: fn([u8; 16]) -> I) -> Result<I, Invalid> {
         .map_err(|_| Invalid::new("an ID is not 16 bytes long"))
 }
 
-/// An id's 16 bytes.
+/// Encodes an ID.
 fn raw(id: &[u8; 16]) -> Bytes {
     Bytes::copy_from_slice(id)
 }
 
-/// A digest's 32 bytes.
 fn digest(bytes: &[u8]) -> Result<[u8; 32], Invalid> {
     bytes
         .try_into()
         .map_err(|_| Invalid::new("a digest is not 32 bytes long"))
 }
 
-/// A monitor's id as two numbers.
+/// Splits a monitor ID into its high and low 64 bits.
 fn halves(monitor: MonitorId) -> (u64, u64) {
     let (high, low) = monitor.as_bytes().split_at(8);
     let half = |bytes: &[u8]| bytes.iter().fold(0, |n, b| n << 8 | u64::from(*b));
     (half(high), half(low))
 }
 
-/// The monitor's id of two numbers.
 fn of_halves(high: u64, low: u64) -> MonitorId {
     let both = u128::from(high) << 64 | u128::from(low);
     MonitorId::from_bytes(both.to_be_bytes())
@@ -144,12 +138,12 @@ fn region(text: &str) -> Result<Region, Invalid> {
     Region::parse(text).map_err(|e| Invalid(format!("`{text}` is not a valid region name: {e}")))
 }
 
-/// A word of the interfaces.
+/// Parses a value that is stored as a string, such as an enum variant.
 fn word<W: std::str::FromStr<Err: std::fmt::Display>>(text: &str) -> Result<W, Invalid> {
     text.parse().map_err(Invalid::new)
 }
 
-/// A part that no record of its kind lacks.
-fn required<T>(part: Option<T>, what: &str) -> Result<T, Invalid> {
-    part.ok_or_else(|| Invalid(format!("it has no {what}")))
+/// Unwraps a mandatory field.
+fn required<T>(value: Option<T>, field_name: &str) -> Result<T, Invalid> {
+    value.ok_or_else(|| Invalid(format!("it has no {field_name}")))
 }

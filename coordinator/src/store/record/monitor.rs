@@ -1,4 +1,5 @@
-//! Monitors as records. The specification is sealed, for it may carry credentials of the target.
+//! Storage encoding of monitors and their durable state. The specification is encrypted, because it
+//! may contain credentials for the target.
 
 use std::time::Duration;
 
@@ -14,24 +15,24 @@ use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
 
 use super::{Invalid, frame, id, pb, project, raw, region, required, time, unframe};
 
-/// Seals what must not be read from the disk, and opens it again.
+/// Encryption of secrets at rest.
 pub trait Seal: Send + Sync {
-    /// The sealed form of `plain`.
+    /// Encrypts `plain`.
     fn seal(&self, plain: &[u8]) -> Vec<u8>;
 
-    /// What was sealed.
+    /// Decrypts `sealed`.
     ///
     /// # Errors
-    /// It was sealed by another key, or changed.
+    /// The data was encrypted with another key, or modified.
     fn open(&self, sealed: &[u8]) -> Result<Vec<u8>, SealError>;
 }
 
-/// Why a sealed secret cannot be opened, in one line that names the remedy.
+/// A decryption error, as one line that includes the fix.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("{0}")]
 pub struct SealError(pub String);
 
-/// Seals nothing: for tests and the simulator.
+/// No encryption, for tests and the simulator.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plain;
 
@@ -45,7 +46,6 @@ impl Seal for Plain {
     }
 }
 
-/// A monitor's bytes.
 pub(super) fn encode(monitor: &Monitor, seal: &dyn Seal) -> Vec<u8> {
     let spec = frame(&spec_message(&monitor.spec));
     frame(&pb::Monitor {
@@ -60,7 +60,6 @@ pub(super) fn encode(monitor: &Monitor, seal: &dyn Seal) -> Vec<u8> {
     })
 }
 
-/// A monitor from its bytes.
 pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> {
     let m: pb::Monitor = unframe(bytes)?;
     let of = |e: &dyn std::fmt::Display| Invalid(format!("monitor `{}`: {e}", m.name));
@@ -102,8 +101,8 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
     }
 }
 
-/// What was stored passes the same door as what users give; only references are taken as they
-/// are, since what they name may be gone by now.
+/// Validates a stored specification like user input. References are not checked, because their
+/// targets may have been removed.
 fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
     let mut problems = Problems::none();
     let kind = m.kind.map(Into::into);
@@ -147,7 +146,7 @@ pub(super) fn parents(stored: &[bytes::Bytes]) -> Result<Vec<String>, Invalid> {
     stored.iter().map(reference).collect()
 }
 
-/// What decides on a monitor, as a message: of the open incident only the id.
+/// Encodes a monitor's durable state. Only the ID of the open incident is stored.
 pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
     let open = durable.incidents.open.as_ref();
     let flapping = &durable.flapping;
@@ -164,9 +163,9 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
         recovered_regions: durable.recovered.iter().map(ToString::to_string).collect(),
         status: durable
             .said
-            .map_or("", |said| said.status.as_str())
+            .map_or("", |last_status| last_status.status.as_str())
             .to_owned(),
-        status_since_ms: durable.said.map_or(0, |said| said.since.as_millis()),
+        status_since_ms: durable.said.map_or(0, |last_status| last_status.since.as_millis()),
         changes_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
         flapping_told_ms: super::millis(flapping.told_at),
         held_since_ms: super::millis(flapping.held_since),
@@ -204,13 +203,13 @@ fn warned(
 ) -> Result<Warned, Invalid> {
     let degraded = degraded.map(|slow| -> Result<DegradedWarning, Invalid> {
         let severity = slow.severity.parse();
-        let told = slow.told.iter().map(|told| id(told, ChannelId::from_bytes));
+        let notified = slow.told.iter().map(|notified| id(notified, ChannelId::from_bytes));
         Ok(DegradedWarning {
             id: id(&slow.id, WarningId::from_bytes)?,
             seq: slow.seq,
             since: time(slow.since_ms),
             severity: severity.map_err(|_| Invalid("its severity is invalid".to_owned()))?,
-            told: told.collect::<Result<_, _>>()?,
+            told: notified.collect::<Result<_, _>>()?,
         })
     });
     Ok(Warned {
@@ -227,7 +226,7 @@ fn warned(
     })
 }
 
-/// What decides on the monitor with this key, and the id of its open incident.
+/// Decodes a monitor's ID, its durable state, and the ID of its open incident.
 pub(super) fn durable(
     key: &[u8],
     value: &[u8],
@@ -239,7 +238,7 @@ pub(super) fn durable(
     };
     let muted = m.muted_regions.iter().map(|r| region(r));
     let recovered = m.recovered_regions.iter().map(|r| region(r));
-    let said = Status::parse(&m.status).map(|status| Said {
+    let last_status = Status::parse(&m.status).map(|status| Said {
         status,
         since: time(m.status_since_ms),
     });
@@ -252,7 +251,7 @@ pub(super) fn durable(
         muted_until_not_down: m.muted_until_not_down,
         muted_regions: muted.collect::<Result<_, _>>()?,
         recovered: recovered.collect::<Result<_, _>>()?,
-        said,
+        said: last_status,
         pending: m.pending.map(|it| {
             Box::new(PendingOutage::new(
                 time(it.started_ms),

@@ -1,7 +1,7 @@
-//! Pings as records, one by one and in groups.
+//! Storage encoding of pings and ping groups.
 //!
-//! Storing pings is on the way of every answer to one, so each is encoded once: a group is made
-//! of the bytes of its pings.
+//! Every ping is stored before its response is sent, so it is encoded only once: a group reuses the
+//! bytes of its pings.
 
 use std::net::IpAddr;
 
@@ -11,10 +11,10 @@ use vigilmon_common::heartbeat::{Method, Ping, Signal};
 
 use super::{Invalid, Stored, VERSION, pb, time, unframe};
 
-/// What an exit code is counted from.
+/// The signal code of exit code 0.
 const EXIT: u32 = 4;
 
-/// The field of a group that its pings are in.
+/// The protobuf field number of a group's pings.
 const PINGS: u32 = 1;
 
 impl Stored for Ping {
@@ -57,7 +57,7 @@ impl Stored for Ping {
             heartbeat: super::of_halves(m.heartbeat_high, m.heartbeat_low),
             seq: m.seq,
             n: m.n,
-            // Rows of before it was kept stand for one each.
+            // Older records have no total, and each represents one ping.
             total: m.total.max(m.n),
             at: time(m.at_ms),
             signal: signal(m.signal)?,
@@ -90,7 +90,6 @@ fn address(bytes: &[u8]) -> Result<Option<IpAddr>, Invalid> {
     address.map(Some)
 }
 
-/// A signal as a number.
 pub(super) fn signal_code(signal: Signal) -> u32 {
     match signal {
         Signal::Success => 0,
@@ -101,7 +100,6 @@ pub(super) fn signal_code(signal: Signal) -> u32 {
     }
 }
 
-/// The signal of a number.
 pub(super) fn signal(code: u32) -> Result<Signal, Invalid> {
     match code {
         0 => Ok(Signal::Success),
@@ -116,20 +114,19 @@ pub(super) fn signal(code: u32) -> Result<Signal, Invalid> {
     }
 }
 
-/// A group of pings in the making.
+/// A builder for an encoded group of pings.
 pub(in crate::store) struct Group(Vec<u8>);
 
 impl Group {
-    /// An empty one, with room for so many pings.
     pub(in crate::store) fn with_capacity(pings: usize) -> Self {
-        /// What a ping mostly takes.
+        /// The typical size of an encoded ping, in bytes.
         const USUAL: usize = 96;
         let mut bytes = Vec::with_capacity(1 + pings.saturating_mul(USUAL));
         bytes.push(VERSION);
         Self(bytes)
     }
 
-    /// Adds a ping; returns the ping's own record.
+    /// Adds a ping, and returns its standalone record.
     pub(in crate::store) fn push(&mut self, ping: &Ping) -> Vec<u8> {
         let record = super::encode(ping);
         let message = &record[1..];
@@ -139,13 +136,12 @@ impl Group {
         record
     }
 
-    /// Its bytes.
     pub(in crate::store) fn done(self) -> Vec<u8> {
         self.0
     }
 }
 
-/// A body as a record: there is nothing to say of it.
+/// Encodes a body as the version byte followed by the raw bytes.
 pub(in crate::store) fn encode_body(body: &[u8]) -> Vec<u8> {
     let mut record = Vec::with_capacity(1 + body.len());
     record.push(VERSION);
@@ -153,7 +149,6 @@ pub(in crate::store) fn encode_body(body: &[u8]) -> Vec<u8> {
     record
 }
 
-/// The body in a record.
 pub(in crate::store) fn decode_body(record: Vec<u8>) -> Result<Bytes, Invalid> {
     super::versioned(&record)?;
     Ok(Bytes::from(record).split_off(1))

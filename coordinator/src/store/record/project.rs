@@ -1,4 +1,4 @@
-//! Projects as records, and the project field of other records.
+//! Storage encoding of projects, and of the project field in other records.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
-//! Results as records: by columns, since most of them are alike.
+//! Columnar storage encoding of check results.
 //!
-//! A column whose values are all the same is stored as one. Appending is on the way of every
-//! acknowledgement, so encoding goes once over the results and allocates by the column only.
+//! A column whose values are all equal is stored as a single value. Every acknowledgment waits for
+//! an append, so encoding fills all columns in one pass and allocates per column, not per result.
 
 use std::time::Duration;
 
@@ -19,14 +19,14 @@ use super::{
 };
 use crate::store::RegionResult;
 
-/// A group of results, or a block, as bytes.
+/// Encodes a group or block of results.
 pub(in crate::store) fn encode<'a>(
     results: impl ExactSizeIterator<Item = &'a RegionResult> + Clone,
 ) -> Vec<u8> {
     frame(&to_columns(results))
 }
 
-/// A group that came by a Backfill, as bytes.
+/// Encodes a group or block of backfilled results.
 pub(in crate::store) fn encode_back_filled<'a>(
     results: impl ExactSizeIterator<Item = &'a RegionResult> + Clone,
 ) -> Vec<u8> {
@@ -40,7 +40,7 @@ pub(in crate::store) fn decode(bytes: &[u8]) -> Result<Vec<RegionResult>, Invali
     decode_where(bytes, |_| true)
 }
 
-/// Those of the results in a group or a block whose monitor is wanted.
+/// Decodes only the results whose monitor satisfies `is_wanted`.
 pub(in crate::store) fn decode_where(
     bytes: &[u8],
     is_wanted: impl Fn(MonitorId) -> bool,
@@ -48,7 +48,7 @@ pub(in crate::store) fn decode_where(
     from_columns(unframe(bytes)?, is_wanted)
 }
 
-/// Adds what summaries take of a monitor's results in a group or a block.
+/// Appends the timings of one monitor's results in a group or block to `found`.
 pub(in crate::store) fn timings(
     bytes: &[u8],
     wanted: MonitorId,
@@ -60,17 +60,17 @@ pub(in crate::store) fn timings(
         return Ok(());
     }
     let sources = sources(&m.sources)?;
-    let mut asked = m.asked.iter().copied().peekable();
+    let mut on_demand = m.asked.iter().copied().peekable();
     let rows = Rows::new(&m, count)?;
     for (number, index) in (0..m.count).zip(0..count) {
-        let asked = asked.next_if(|a| a.index == number);
+        let on_demand = on_demand.next_if(|a| a.index == number);
         if rows.monitor(index) != wanted {
             continue;
         }
         let (agent, region) = source(&sources, rows.source.at(index))?;
         found.push(Timing {
             agent: *agent,
-            run: rows.run(index, asked),
+            run: rows.run(index, on_demand),
             region: region.clone(),
             started: rows.started(index),
             outcome: outcome_kind(rows.outcome.at(index))?,
@@ -81,21 +81,18 @@ pub(in crate::store) fn timings(
     Ok(())
 }
 
-/// What a group is about, read without the rest of it.
+/// A group's metadata, which can be decoded without its results.
 pub(in crate::store) struct Head {
     /// The earliest start.
     pub(in crate::store) earliest: Time,
     /// The latest start.
     pub(in crate::store) latest: Time,
-    /// How many results there are.
     pub(in crate::store) count: usize,
-    /// Whether the group came by a Backfill.
     pub(in crate::store) back_filled: bool,
     columns: pb::ResultsHead,
 }
 
 impl Head {
-    /// The head of a group.
     pub(in crate::store) fn read(bytes: &[u8]) -> Result<Self, Invalid> {
         let columns: pb::ResultsHead = unframe(bytes)?;
         Ok(Self {
@@ -130,15 +127,15 @@ fn to_columns<'a>(results: impl ExactSizeIterator<Item = &'a RegionResult> + Clo
     let mut sources: Vec<(AgentId, &Region)> = Vec::new();
     for (index, RegionResult { region, result }) in (0..).zip(results) {
         let source = (result.agent, region);
-        // A group comes from few agents, mostly from one.
+        // A linear search suffices: a group has few agents, usually one.
         let known = sources.iter().position(|s| *s == source);
-        let place = known.unwrap_or_else(|| {
+        let source_index = known.unwrap_or_else(|| {
             sources.push(source);
             sources.len() - 1
         });
         columns
             .source
-            .push(u32::try_from(place).unwrap_or(u32::MAX));
+            .push(u32::try_from(source_index).unwrap_or(u32::MAX));
         push(&mut columns, index, result);
     }
     let source = |(agent, region): (AgentId, &Region)| pb::Source {
@@ -234,7 +231,7 @@ fn squeeze_all(columns: &mut pb::Results) {
     squeeze(&mut columns.transfer_us1);
 }
 
-/// A column as read back: a value for each result, or one for all.
+/// A decoded column, with one value per result or a single value for all.
 struct Column<'a, T>(&'a [T]);
 
 impl<'a, T: Copy> Column<'a, T> {
@@ -267,18 +264,18 @@ fn from_columns(
     }
     let sources = sources(&m.sources)?;
     let mut details = std::mem::take(&mut m.details).into_iter().peekable();
-    let mut asked = std::mem::take(&mut m.asked).into_iter().peekable();
+    let mut on_demand = std::mem::take(&mut m.asked).into_iter().peekable();
     let rows = Rows::new(&m, count)?;
     let mut results = Vec::new();
     for (number, index) in (0..m.count).zip(0..count) {
         let detail = details.next_if(|d| d.index == number);
-        let asked = asked.next_if(|a| a.index == number);
+        let on_demand = on_demand.next_if(|a| a.index == number);
         let monitor = rows.monitor(index);
         if !is_wanted(monitor) {
             continue;
         }
         let (agent, region) = source(&sources, rows.source.at(index))?;
-        let result = rows.result(index, monitor, *agent, asked, detail)?;
+        let result = rows.result(index, monitor, *agent, on_demand, detail)?;
         let region = region.clone();
         results.push(RegionResult { region, result });
     }
@@ -290,12 +287,12 @@ fn sources(messages: &[pb::Source]) -> Result<Vec<(AgentId, Region)>, Invalid> {
     messages.iter().map(source).collect()
 }
 
-fn source(sources: &[(AgentId, Region)], place: u32) -> Result<&(AgentId, Region), Invalid> {
-    let source = sources.get(place as usize);
+fn source(sources: &[(AgentId, Region)], source_index: u32) -> Result<&(AgentId, Region), Invalid> {
+    let source = sources.get(source_index as usize);
     source.ok_or_else(|| Invalid::new("a result has no source"))
 }
 
-/// The columns of a message, each of the right length.
+/// The columns of a message, with validated lengths.
 struct Rows<'a> {
     earliest_ms: i64,
     monitor_high: Column<'a, u64>,
@@ -342,8 +339,8 @@ impl<'a> Rows<'a> {
         time(self.earliest_ms.wrapping_add(after))
     }
 
-    fn run(&self, index: usize, asked: Option<pb::Asked>) -> Run {
-        match asked {
+    fn run(&self, index: usize, on_demand: Option<pb::Asked>) -> Run {
+        match on_demand {
             Some(pb::Asked { nonce, n, .. }) => Run::Asked { nonce, n },
             None => {
                 let started = self.started(index).as_millis();
@@ -369,7 +366,7 @@ impl<'a> Rows<'a> {
         index: usize,
         monitor: MonitorId,
         agent: AgentId,
-        asked: Option<pb::Asked>,
+        on_demand: Option<pb::Asked>,
         detail: Option<pb::Detail>,
     ) -> Result<CheckResult, Invalid> {
         let detail = detail.unwrap_or_default();
@@ -377,7 +374,7 @@ impl<'a> Rows<'a> {
         Ok(CheckResult {
             monitor,
             agent,
-            run: self.run(index, asked),
+            run: self.run(index, on_demand),
             meaning: Meaning(self.meaning.at(index)),
             started: self.started(index),
             took: Duration::from_micros(self.took.at(index)),
@@ -436,7 +433,7 @@ fn observation(m: pb::Observation) -> Result<Observation, Invalid> {
     })
 }
 
-/// Whole microseconds: as fine as agents report.
+/// Whole microseconds, the resolution that agents report.
 fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }

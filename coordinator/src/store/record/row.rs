@@ -1,4 +1,4 @@
-//! Outbox rows as records.
+//! Storage encoding of outbox entries.
 
 use vigilmon_common::id::{ChannelId, IncidentId, WarningId};
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
@@ -19,9 +19,9 @@ impl Stored for Row {
         let settled = match &self.state {
             RowState::Pending => None,
             RowState::Sent(at) => Some(Settled::SentMs(at.as_millis())),
-            RowState::Suppressed(why) => Some(Settled::Suppressed(why.clone())),
+            RowState::Suppressed(reason) => Some(Settled::Suppressed(reason.clone())),
             RowState::Superseded(by) => Some(Settled::Superseded(by.clone())),
-            RowState::Dead(why) => Some(Settled::Dead(why.clone())),
+            RowState::Dead(reason) => Some(Settled::Dead(reason.clone())),
         };
         let region_names = self.region_names.iter();
         pb::Row {
@@ -32,7 +32,7 @@ impl Stored for Row {
             channel: raw(self.channel.as_bytes()),
             fallback_of: match self.purpose {
                 Purpose::Notice | Purpose::Step | Purpose::Held | Purpose::Reminder(_) => None,
-                Purpose::Fallback(of) => Some(raw(of.as_bytes())),
+                Purpose::Fallback(original) => Some(raw(original.as_bytes())),
             },
             step: self.purpose == Purpose::Step,
             held: self.purpose == Purpose::Held,
@@ -68,9 +68,9 @@ impl Stored for Row {
         let state = match m.settled {
             None => RowState::Pending,
             Some(Settled::SentMs(at)) => RowState::Sent(time(at)),
-            Some(Settled::Suppressed(why)) => RowState::Suppressed(why),
+            Some(Settled::Suppressed(reason)) => RowState::Suppressed(reason),
             Some(Settled::Superseded(by)) => RowState::Superseded(by),
-            Some(Settled::Dead(why)) => RowState::Dead(why),
+            Some(Settled::Dead(reason)) => RowState::Dead(reason),
         };
         let channel = |bytes: &bytes::Bytes| id(bytes, ChannelId::from_bytes);
         let fallback_of = m.fallback_of.as_ref().map(channel).transpose()?;
@@ -82,7 +82,7 @@ impl Stored for Row {
             seq: m.seq,
             channel: channel(&m.channel)?,
             purpose: match fallback_of {
-                Some(of) => Purpose::Fallback(of),
+                Some(original) => Purpose::Fallback(original),
                 None if m.step => Purpose::Step,
                 None if m.held => Purpose::Held,
                 None if m.reminder > 0 => Purpose::Reminder(m.reminder),

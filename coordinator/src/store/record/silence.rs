@@ -1,4 +1,4 @@
-//! Silences as records.
+//! Storage encoding of silences.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! The state as keys and values of one ordered tree.
+//! Maps the state to the keys and values of one ordered tree.
 //!
-//! A key is shard, [`KEY_SPACE`], table, id: all big-endian, so that a shard is a
-//! range. What belongs to no monitor is in the shard of the fleet. Engines write what
-//! [`Writes::of`] makes and give back what they hold to [`read`].
+//! A key consists of the shard, [`KEY_SPACE`], the table and the ID, all big-endian, so that each
+//! shard is a contiguous range. Records that belong to no monitor are in the fleet shard. Storage
+//! engines write the output of [`Writes::new`] and pass their entries to [`read`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,7 +33,7 @@ const FLEET_SHARD: u8 = MONITOR_SHARDS;
 /// The second part of every key. Records store their project, because deletions know only IDs.
 const KEY_SPACE: u32 = 1;
 
-/// What a key's third part says.
+/// The third part of a key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 enum Table {
@@ -134,18 +134,17 @@ pub(in crate::store) fn number(value: u64) -> Vec<u8> {
     frame(&pb::Number { value })
 }
 
-/// One write of a commit: a key, and its value or that it goes away.
+/// A key and its new value. `None` deletes the key.
 pub(in crate::store) type Write = (Vec<u8>, Option<Vec<u8>>);
 
-/// What a commit writes, save what depends on its number.
+/// The encoded changes of a commit that has no number yet.
 pub(in crate::store) struct Writes {
     writes: Vec<Write>,
-    /// Records for the history, with their places among the changes.
+    /// Pending history records, each with its index among the changes.
     pending: Vec<(u32, Vec<u8>)>,
 }
 
 impl Writes {
-    /// What these changes write.
     pub(in crate::store) fn of(changes: Vec<Change>, seal: &dyn Seal) -> Self {
         let mut all = Self {
             writes: Vec::with_capacity(changes.len() + 1),
@@ -312,7 +311,7 @@ impl Writes {
     }
 }
 
-/// What makes an empty tree a store: its epoch.
+/// The write that initializes an empty store with its epoch.
 pub(in crate::store) fn first_write(epoch: Epoch) -> Write {
     (fleet(Table::Mark, EPOCH), Some(epoch_value(epoch)))
 }
@@ -362,7 +361,7 @@ fn pending_key(id: PendingId) -> Vec<u8> {
     fleet(Table::Pending, &place)
 }
 
-/// What all keys of pending records begin with.
+/// The key prefix of pending history records.
 pub(in crate::store) fn pending_prefix() -> Vec<u8> {
     fleet(Table::Pending, &[])
 }
@@ -377,46 +376,46 @@ pub(in crate::store) fn read_record<T: Stored>(value: &[u8]) -> Result<T, StoreE
     decode(value).map_err(|e| unreadable(T::NAME, &e))
 }
 
-/// Whether a record waits at this key for its move to the history.
+/// Whether the key belongs to a pending history record.
 pub(in crate::store) fn is_pending(key: &[u8]) -> bool {
     key.starts_with(&pending_prefix())
 }
 
-/// How far what a backup says of a heartbeat may lie behind its alive mark where it does not say up to
-/// when pings are in it: those since the last checkpoint, which is a minute old or less when the next
-/// one begins, were in the history alone.
+/// How far the heartbeat state can lag behind the `ALIVE` timestamp in a backup that does not
+/// record which pings it covers. Pings since the last checkpoint exist only in the history, and a
+/// checkpoint is at most a minute old when the next one starts.
 const HEARTBEATS_BEHIND_MAX: Duration = Duration::from_secs(120);
 
-/// What makes a new tree the same store in a new life: its history is empty, so that results and
-/// pings are numbered from 1 again. Pings that went with it, those after `heard`, are as good as not
-/// heard. `state` is what the entries contain.
+/// The writes that restore `entries` under a new epoch with an empty history, so that results and
+/// pings are numbered from 1 again. Pings after `pings_until` are treated as never received.
+/// `state` is the decoded form of `entries`.
 pub(in crate::store) fn restored(
     entries: Vec<Entry>,
     epoch: Epoch,
-    heard: Option<Time>,
+    pings_until: Option<Time>,
     state: &State,
 ) -> Vec<Write> {
     let recoveries = downtime_recoveries(state);
     let mark = |name| (fleet(Table::Mark, name), Some(number(0)));
-    let anew = [first_write(epoch), mark(APPLIED), mark(PINGED)];
+    let replacement = [first_write(epoch), mark(APPLIED), mark(PINGED)];
     let alive = fleet(Table::Mark, ALIVE);
     let kept = entries
         .into_iter()
-        .filter(|(key, _)| !is_pending(key) && anew.iter().all(|(new, _)| new != key));
+        .filter(|(key, _)| !is_pending(key) && replacement.iter().all(|(new, _)| new != key));
     let kept = kept.map(|(key, value)| match key.get(5) {
         Some(&table) if table == Table::HeartbeatDurable as u8 => {
-            let told_until = recoveries.get(&key[6..]).copied();
-            let anew = heartbeat::without_pings(&value, told_until).unwrap_or(value);
-            (key, Some(anew))
+            let recovered_at = recoveries.get(&key[6..]).copied();
+            let replacement = heartbeat::without_pings(&value, recovered_at).unwrap_or(value);
+            (key, Some(replacement))
         }
         _ if key == alive => {
-            let anew = heard_until(&value, heard).unwrap_or(value);
-            (key, Some(anew))
+            let replacement = heard_until(&value, pings_until).unwrap_or(value);
+            (key, Some(replacement))
         }
         _ => (key, Some(value)),
     });
     let mut writes: Vec<Write> = kept.collect();
-    writes.extend(anew.clone());
+    writes.extend(replacement.clone());
     writes
 }
 
@@ -463,10 +462,10 @@ fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
     recoveries.collect()
 }
 
-/// An alive mark from before all that a backup may not have of heartbeats.
-fn heard_until(alive: &[u8], heard: Option<Time>) -> Result<Vec<u8>, StoreError> {
+/// Moves the `ALIVE` timestamp back to before any pings that the backup may lack.
+fn heard_until(alive: &[u8], pings_until: Option<Time>) -> Result<Vec<u8>, StoreError> {
     let alive = time(read_number(alive)?.cast_signed());
-    let at = heard.map_or(alive - HEARTBEATS_BEHIND_MAX, |heard| heard.min(alive));
+    let at = pings_until.map_or(alive - HEARTBEATS_BEHIND_MAX, |pings_until| pings_until.min(alive));
     Ok(number(at.as_millis().cast_unsigned()))
 }
 
@@ -498,17 +497,16 @@ pub(in crate::store) fn pending(
     records.map_err(|e| unreadable(HistoryRecord::NAME, &e))
 }
 
-/// The commit number that a tree holds.
+/// The key of the newest commit number.
 pub(in crate::store) fn commit_key() -> Vec<u8> {
     fleet(Table::Mark, COMMIT)
 }
 
-/// Where a tree says up to which group results were applied.
+/// The key of the number of the last applied result group.
 pub(in crate::store) fn applied_key() -> Vec<u8> {
     fleet(Table::Mark, APPLIED)
 }
 
-/// A stored number.
 pub(in crate::store) fn read_number(value: &[u8]) -> Result<u64, StoreError> {
     let number = unframe::<pb::Number>(value);
     number
@@ -524,7 +522,8 @@ fn unreadable(record: &'static str, cause: &Invalid) -> StoreError {
     }
 }
 
-/// The state of a tree's keys and values. `None` when there is no epoch: it never was a store.
+/// Decodes the state from a tree's entries. Returns `None` if the tree has no epoch, and so was
+/// never initialized.
 pub(in crate::store) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     entries: impl Iterator<Item = (K, V)>,
     seal: &dyn Seal,
@@ -547,7 +546,7 @@ pub(in crate::store) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     Ok(has_epoch.then_some(state))
 }
 
-/// Which incidents are open, of monitors and of heartbeats.
+/// The IDs of the open incidents of monitors and heartbeats.
 #[derive(Default)]
 struct Open {
     monitors: Vec<(MonitorId, IncidentId)>,
@@ -555,7 +554,7 @@ struct Open {
 }
 
 impl Open {
-    /// Puts the incidents as they stand into what decides on those that they are about.
+    /// Copies each open incident into the durable state of its monitor or heartbeat.
     fn join(self, state: &mut State) -> Result<(), StoreError> {
         let incidents = &state.incidents;
         let stored = |monitor, incident| {

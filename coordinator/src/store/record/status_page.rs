@@ -1,4 +1,4 @@
-//! Status pages and their posts as records.
+//! Storage encoding of status pages and their posts.
 
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ pub(super) fn post_message(page: StatusPageId, post: &Post) -> pb::Post {
     }
 }
 
-/// A post, and the page that it is on.
+/// Decodes a post and the ID of its page.
 pub(super) fn post(value: &[u8]) -> Result<(StatusPageId, Post), Invalid> {
     let m: pb::Post = unframe(value)?;
     let mut all = PostStatus::ALL.into_iter();

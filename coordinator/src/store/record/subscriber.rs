@@ -1,4 +1,4 @@
-//! Status page subscribers as records.
+//! Storage encoding of status page subscribers.
 
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::subscriber::{Confirmation, Ledger, Subscriber, SubscriberState};

@@ -1,14 +1,14 @@
-//! Summaries of an hour as records.
+//! Storage encoding of hourly response time summaries.
 //!
-//! There is one for each monitor, region and hour, for more than a year. So the regions of a monitor share
-//! a record, and a bucket of the sketch mostly takes one byte.
+//! One summary per monitor, region and hour is kept for more than a year. To save space, a
+//! monitor's regions share a record, and a sketch bucket usually takes one byte.
 
 use vigilmon_common::name::Region;
 use vigilmon_common::response_times::{PhaseSum, Sketch, Summary};
 
 use super::{Invalid, frame, pb, region, unframe};
 
-/// What a monitor's checks of an hour saw, by region.
+/// Encodes one monitor's summaries of an hour, by region.
 pub(in crate::store) fn encode<'a>(
     regions: impl Iterator<Item = (&'a Region, &'a Summary)>,
 ) -> Vec<u8> {
@@ -18,7 +18,6 @@ pub(in crate::store) fn encode<'a>(
     })
 }
 
-/// The summaries in a record.
 pub(in crate::store) fn decode(bytes: &[u8]) -> Result<Vec<(Region, Summary)>, Invalid> {
     let record: pb::Summaries = unframe(bytes)?;
     record.regions.into_iter().map(summary).collect()

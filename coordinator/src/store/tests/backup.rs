@@ -1,4 +1,4 @@
-//! Backups: taken from either engine, restored on disk, refused when they are not whole.
+//! Tests of creating backups from either backend, restoring them, and rejecting corrupt ones.
 
 use std::fs;
 use std::path::Path;

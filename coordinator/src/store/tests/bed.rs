@@ -1,4 +1,4 @@
-//! The engines under test, behind the traits.
+//! A fixture that provides each storage backend through the store traits.
 
 use std::fs;
 use std::path::{Path, PathBuf};

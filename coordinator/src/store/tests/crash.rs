@@ -1,7 +1,7 @@
-//! Processes that end in the middle of commits: killed, or on a full disk.
+//! Tests of commits that are interrupted by a kill or a full disk.
 //!
-//! The test binary runs itself as a child that commits and says what was acknowledged. Whatever
-//! happens to it, the folder reopens as a prefix of its commits with all that it said.
+//! The test binary runs itself as a child process that commits and prints each acknowledgment. The
+//! store must then reopen with a prefix of its commits that includes every acknowledged one.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;

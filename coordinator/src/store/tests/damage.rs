@@ -1,4 +1,5 @@
-//! Damaged files: an error that names folder and remedy, never a panic, never silent loss.
+//! Corrupt files must cause an error with the directory and the fix, never a panic or silent data
+//! loss.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What keeps two leaders apart in PostgreSQL, whatever their clocks say.
+//! Tests of write fencing in PostgreSQL, which must not depend on the leaders' clocks.
 
 use vigilmon_tests::database::Database;
 

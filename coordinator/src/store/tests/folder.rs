@@ -1,4 +1,4 @@
-//! The data folder: made, marked, locked, or refused.
+//! Tests of creating, identifying and locking the data directory.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! The number of the stored format grows with its messages.
+//! Verifies that the format version is incremented whenever the stored messages change.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What grows and what must not.
+//! Verifies that the state store does not grow with results, pings or time.
 
 use std::time::Duration;
 

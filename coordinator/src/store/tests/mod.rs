@@ -1,4 +1,4 @@
-//! What every engine must do alike, and what only those on disk must survive.
+//! Store tests: conformance of all backends, and fault tolerance of the persistent ones.
 
 mod backup;
 mod bed;

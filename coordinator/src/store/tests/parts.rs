@@ -1,5 +1,5 @@
-//! Stores whose values are larger than they may be now: they are written anew when they are opened,
-//! and whole wherever that was cut off.
+//! A store with values above the current size limit is rewritten on opening, and must stay intact
+//! if that is interrupted.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Records survive their bytes, whatever is in them; foreign bytes are an error.
+//! Round-trip tests of record encoding. Invalid bytes must cause an error.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

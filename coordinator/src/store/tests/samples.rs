@@ -1,4 +1,4 @@
-//! Things to store.
+//! Sample records for the store tests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

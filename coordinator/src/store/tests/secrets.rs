@@ -1,4 +1,4 @@
-//! No token of a ping URL is in any byte that is stored.
+//! Verifies that ping tokens are never stored in plaintext.
 
 use std::fs;
 

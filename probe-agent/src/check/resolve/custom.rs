@@ -21,7 +21,7 @@ use crate::check::failure::Failure;
 use crate::check::trace::Trace;
 use crate::check::{connect, dns};
 
-/// Most queries for one record type. A server that does not recurse may return one CNAME at a time.
+/// The query limit per record type. A server that does not recurse may return one CNAME at a time.
 const QUERIES_MAX: usize = 8;
 
 impl Resolver {
@@ -32,10 +32,10 @@ impl Resolver {
         policy: &AddressPolicy,
         host: &str,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         connect::permitted(vec![server.address.ip()], policy)?;
-        let deadline = clock::by_timers() + within;
+        let deadline = clock::by_timers() + time_limit;
         let query = |record| lookup(server, host, record, deadline);
         let (v6, v4) = match family {
             IpFamily::V4 => (Ok(Vec::new()), query(RecordType::A).await),

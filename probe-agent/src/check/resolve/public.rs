@@ -19,7 +19,7 @@ impl Resolver {
         &self,
         host: &str,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         if is_local_name(host) {
             let text = format!("{host} is not a public hostname");
@@ -29,7 +29,7 @@ impl Resolver {
         let mut name = parse_name(host)?;
         name.set_fqdn(true);
         let names = self.system.names().await;
-        let mut found = match self.query(&names, host, &name, family, within).await {
+        let mut found = match self.query(&names, host, &name, family, time_limit).await {
             Ok(found) => found,
             Err(failure) if matches!(failure.outcome, Outcome::Down(_)) => Vec::new(),
             Err(failure) => return Err(failure),

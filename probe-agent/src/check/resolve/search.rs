@@ -40,20 +40,20 @@ impl Resolver {
         names: &Names,
         name: &Name,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Searched {
         let mut literal = name.clone();
         literal.set_fqdn(true);
         let candidates = names.candidates(name);
         let is_literal_first = candidates.first() == Some(&literal);
-        let in_order = self.in_order(names, candidates.into(), &literal, family, within);
+        let in_order = self.in_order(names, candidates.into(), &literal, family, time_limit);
         if is_literal_first {
             return in_order.await;
         }
         // An unresponsive search domain must not use up the time that the literal name needs.
         let fallback = async {
-            tokio::time::sleep(within / 2).await;
-            let found = self.lookups(names, &literal, family, within).await;
+            tokio::time::sleep(time_limit / 2).await;
+            let found = self.lookups(names, &literal, family, time_limit).await;
             found.ok().filter(|addresses| !addresses.is_empty())
         };
         tokio::select! {
@@ -69,14 +69,14 @@ impl Resolver {
         mut candidates: VecDeque<Name>,
         literal: &Name,
         family: IpFamily,
-        within: Duration,
+        time_limit: Duration,
     ) -> Searched {
         let is_dotted = literal.num_labels() > 1;
         let is_literal_first = candidates.front() == Some(literal);
-        let mut of_literal = Err(NetError::NoConnections);
+        let mut literal_result = Err(NetError::NoConnections);
         let mut expansions = Vec::new();
         while let Some(candidate) = candidates.pop_front() {
-            let found = self.lookups(names, &candidate, family, within).await;
+            let found = self.lookups(names, &candidate, family, time_limit).await;
             if found.as_ref().is_ok_and(|addresses| !addresses.is_empty()) {
                 return Searched::of(found);
             }
@@ -86,7 +86,7 @@ impl Resolver {
                 if is_dotted && is_literal_first && found.is_ok() {
                     return Searched::of(found);
                 }
-                of_literal = found;
+                literal_result = found;
                 continue;
             }
             // After any other error, such as a refusal or a timeout, glibc tries the literal name.
@@ -106,14 +106,14 @@ impl Resolver {
                 ..Searched::of(found)
             };
         }
-        let is_missing = of_literal.as_ref().is_err_and(NetError::is_nx_domain);
+        let is_missing = literal_result.as_ref().is_err_and(NetError::is_nx_domain);
         let failed = expansions
             .iter()
             .find(|(_, found)| is_missing && found.is_err());
         let domain = |name: &Name| name.trim_to(name.iter().len() - literal.iter().len());
         Searched {
             failed_expansion: failed.map(|(name, _)| shown(&domain(name))),
-            ..Searched::of(of_literal)
+            ..Searched::of(literal_result)
         }
     }
 }

@@ -1,12 +1,12 @@
-//! What the system says about names: its name servers in their order, its search list, its hosts.
+//! Loads the system's DNS configuration (name servers, search list and hosts file), and queries its
+//! name servers.
 //!
-//! Both files are read again when they change, as the system's own resolver does: an agent outlives
-//! the lease of a laptop and the start of a VPN. Whether they changed is looked at once a second at
-//! most, whatever the number of checks.
+//! Like the system resolver, the agent reloads both files when they change, for example after a new
+//! DHCP lease or VPN connection. It polls them at most once per second.
 //!
-//! The name servers are asked one by one. They may know different names (one of a private network
-//! before a public one), so that a later one finds a name, but never denies one for an earlier one
-//! that may still answer.
+//! Name servers are queried in order and may know different names, as with a private server before
+//! a public one. A later server can therefore supply an address, but its negative answer does not
+//! count while an earlier server may still respond.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -35,29 +35,28 @@ type Server = hickory_resolver::Resolver<ResolverRuntime>;
 /// Maximum number of pending queries on one TCP connection: half of all message IDs. Over UDP, each
 /// query has its own socket.
 const QUESTIONS_MAX: usize = 32_768;
-/// Most name servers that are asked; the system's own resolver asks three.
+/// The maximum number of name servers used. The system resolver uses three.
 const SERVERS_MAX: usize = 8;
-/// Most domains of the search list that count.
+/// The maximum number of search domains used.
 const SEARCH_MAX: usize = 32;
 /// glibc caps `options ndots` at this value.
 const NDOTS_MAX: usize = 15;
-/// How much of each file is read, in bytes: lists that block advertisements have some megabytes.
+/// The read limit for each file, in bytes. Ad-blocking hosts files reach several megabytes.
 const FILE_MAX: u64 = 32 * 1024 * 1024;
 
-/// Where it is written, and how long things may take.
+/// The configuration files and the resolver's timing.
 #[derive(Clone, Debug)]
 pub(super) struct Source {
     pub(super) resolv_conf: PathBuf,
     pub(super) hosts: PathBuf,
-    /// The port of all name servers: the file names none.
+    /// The port of all name servers, which `resolv.conf` does not specify.
     pub(super) port: u16,
-    /// How long one question to one name server may take.
+    /// The timeout of one query to one name server.
     pub(super) question: Duration,
-    /// How often a question is asked again.
     pub(super) retries: usize,
-    /// How long a name server is waited for before the next is asked beside it.
+    /// How long to wait for a name server before also querying the next.
     pub(super) next_server: Duration,
-    /// How often the files are looked at.
+    /// The minimum interval between polls of the files.
     pub(super) look: Duration,
 }
 
@@ -75,24 +74,24 @@ impl Default for Source {
     }
 }
 
-/// What tells two states of a file apart.
+/// A file's modification time and size, used to detect changes.
 type Version = Option<(Option<SystemTime>, u64)>;
 
 impl Source {
     fn versions(&self) -> [Version; 2] {
         [&self.resolv_conf, &self.hosts].map(|path| {
-            let about = fs::metadata(path).ok()?;
-            Some((about.modified().ok(), about.len()))
+            let metadata = fs::metadata(path).ok()?;
+            Some((metadata.modified().ok(), metadata.len()))
         })
     }
 }
 
-/// The system's configuration, as it is now.
+/// The system's DNS configuration, reloaded when it changes.
 #[derive(Debug)]
 pub(super) struct System {
     source: Source,
     since: Stopwatch,
-    /// When the files were looked at last, in milliseconds of `since`.
+    /// The time of the last poll, in milliseconds on `since`.
     looked: AtomicU64,
     current: RwLock<Arc<Names>>,
 }
@@ -107,14 +106,14 @@ impl System {
         }
     }
 
-    /// The configuration; read again where a file changed since the last look.
+    /// The current configuration, reloaded if a file has changed.
     pub(super) async fn names(&self) -> Arc<Names> {
         let names = self.known();
         if !self.is_due() || self.source.versions() == names.versions {
             return names;
         }
         let source = self.source.clone();
-        // Files may be large, and other checks run meanwhile.
+        // The files may be large, and reading them must not block other checks.
         let read = tokio::task::spawn_blocking(move || Names::read(&source)).await;
         if let Ok(read) = read {
             info!(
@@ -132,7 +131,7 @@ impl System {
         Arc::clone(&current.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Whether it is time to look at the files; of several who ask at once, one is told so.
+    /// Whether the files are due to be polled. Only one concurrent caller gets `true`.
     fn is_due(&self) -> bool {
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let (now, last) = (
@@ -149,13 +148,13 @@ impl System {
     }
 }
 
-/// One state of the configuration.
+/// A snapshot of the DNS configuration.
 #[derive(Debug)]
 pub(super) struct Names {
     versions: [Version; 2],
-    /// In the order of the file; empty where it names none.
+    /// In file order. May be empty.
     servers: Vec<Server>,
-    /// Where they are.
+    /// The addresses of the name servers.
     pub(super) addresses: Vec<SocketAddr>,
     next_server: Duration,
     search: Vec<Name>,
@@ -164,12 +163,12 @@ pub(super) struct Names {
     pub(super) hosts: Hosts,
 }
 
-/// What the lookup of one family gave.
+/// The result of a lookup for one address family.
 pub(super) type Found = Result<Vec<IpAddr>, NetError>;
 
 impl Names {
     fn read(source: &Source) -> Self {
-        // Before the files are read: what changes meanwhile is seen at the next look.
+        // Record the versions first, so that the next poll detects a concurrent change.
         let versions = source.versions();
         let text = content(&source.resolv_conf).unwrap_or_default();
         let (conf, _) = ResolvConf::parse_with_errors(&text);
@@ -178,8 +177,8 @@ impl Names {
         let servers: Vec<Server> = ips
             .filter_map(|ip| {
                 let built = server(ip, source, conf.edns0);
-                let refused = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
-                built.inspect_err(refused).ok()
+                let log_error = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
+                built.inspect_err(log_error).ok()
             })
             .collect();
         if servers.is_empty() {
@@ -199,7 +198,7 @@ impl Names {
         }
         let mut hosts = Hosts::default();
         if let Ok(file) = File::open(&source.hosts) {
-            // Lines before one that cannot be read count.
+            // On a read error, keep the lines parsed so far.
             let _ = hosts.read_hosts_conf(file.take(FILE_MAX));
         }
         Self {
@@ -213,17 +212,16 @@ impl Names {
         }
     }
 
-    /// Whether there is anybody to ask.
     pub(super) fn has_servers(&self) -> bool {
         !self.servers.is_empty()
     }
 
-    /// The names that may be meant, in the order in which they are tried.
+    /// The fully qualified names to try, in order.
     pub(super) fn candidates(&self, name: &Name) -> Vec<Name> {
-        let mut whole = name.clone();
-        whole.set_fqdn(true);
+        let mut literal = name.clone();
+        literal.set_fqdn(true);
         if name.is_fqdn() {
-            return vec![whole];
+            return vec![literal];
         }
         let below = |domain: &Name| {
             let mut below = name.clone().append_domain(domain).ok()?;
@@ -232,35 +230,34 @@ impl Names {
         };
         let mut names: Vec<Name> = self.search.iter().filter_map(below).collect();
         let dots = usize::from(name.num_labels()).saturating_sub(1);
-        let place = if dots >= self.ndots { 0 } else { names.len() };
-        names.insert(place, whole);
+        let index = if dots >= self.ndots { 0 } else { names.len() };
+        names.insert(index, literal);
         names
     }
 
-    /// Asks the name servers in their order: the next one when one fails, and beside one that is
-    /// silent. The first address counts; that there is none counts only from the first server that
-    /// answers.
-    pub(super) async fn ask(&self, name: &Name, record: RecordType, within: Duration) -> Found {
-        // A short check is not to end before the second server was asked.
-        let patience = self.next_server.min(within / 4);
+    /// Queries the name servers in order, starting the next when one fails or is slow. The first
+    /// addresses received win. A negative answer counts only after all earlier servers have failed.
+    pub(super) async fn ask(&self, name: &Name, record: RecordType, time_limit: Duration) -> Found {
+        // Leave time to query the second server even in a short check.
+        let delay = self.next_server.min(time_limit / 4);
         let mut waiting = self.servers.iter().enumerate();
         let mut answers: Vec<Option<Found>> = self.servers.iter().map(|_| None).collect();
         let mut running = FuturesUnordered::new();
         loop {
-            if let Some((place, server)) = waiting.next() {
-                running.push(async move { (place, lookup(server, name, record).await) });
+            if let Some((index, server)) = waiting.next() {
+                running.push(async move { (index, lookup(server, name, record).await) });
             }
             let next = running.next();
             let ended = if waiting.len() == 0 {
                 next.await
             } else {
-                tokio::time::timeout(patience, next).await.unwrap_or(None)
+                tokio::time::timeout(delay, next).await.unwrap_or(None)
             };
-            if let Some((place, found)) = ended {
+            if let Some((index, found)) = ended {
                 if found.as_ref().is_ok_and(|found| !found.is_empty()) {
                     return found;
                 }
-                answers[place] = Some(found);
+                answers[index] = Some(found);
             }
             if let Some(answer) = denial(&mut answers) {
                 return answer;
@@ -311,8 +308,8 @@ async fn lookup(server: &Server, name: &Name, record: RecordType) -> Found {
     }
 }
 
-/// That there is no address, from the first server that answered; `None` while one before it may
-/// still do so.
+/// The negative answer of the first server that did not fail. `None` while an earlier server may
+/// still respond.
 fn denial(answers: &mut [Option<Found>]) -> Option<Found> {
     for answer in answers {
         match answer {
@@ -325,7 +322,7 @@ fn denial(answers: &mut [Option<Found>]) -> Option<Found> {
     None
 }
 
-/// Of errors that are no answer: a failure that was told before a refusal, that before silence.
+/// Selects the error to report: a server failure, else REFUSED, else no response.
 fn most_telling(answers: Vec<Option<Found>>) -> NetError {
     use hickory_resolver::net::DnsError;
     use hickory_resolver::proto::op::ResponseCode;

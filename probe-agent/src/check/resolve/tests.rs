@@ -1,4 +1,4 @@
-//! Against a name server that answers as the test wants.
+//! Resolver tests against scripted name servers.
 
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};

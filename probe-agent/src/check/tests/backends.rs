@@ -1,4 +1,4 @@
-//! One backend by its address. Nothing here is resolved: no name server knows these names.
+//! Tests of `--connect-to`. The hostnames do not exist and are never resolved.
 
 use std::net::SocketAddr;
 

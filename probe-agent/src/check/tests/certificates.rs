@@ -1,5 +1,4 @@
-//! Certificates that nobody issues any more, that lie in the trust store themselves, or that lack
-//! the way to an authority.
+//! Tests with legacy certificates, directly trusted certificates and incomplete chains.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr};

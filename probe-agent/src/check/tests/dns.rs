@@ -1,4 +1,4 @@
-//! Questions to a name server that answers, garbles and cuts its answers as the test wants.
+//! DNS checks against a scripted name server with valid, malformed and truncated responses.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};

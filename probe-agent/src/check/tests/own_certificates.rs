@@ -1,4 +1,4 @@
-//! Certificates that a monitor brings along.
+//! Tests of a monitor's custom CAs and client certificate.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! How exchanges over TLS end: hung up without a word, or with the wish for another version.
+//! Tests of HTTPS exchanges that end without `close_notify`, or with `HTTP_1_1_REQUIRED`.
 
 use std::io::{Read, Write};
 use std::net::SocketAddr;

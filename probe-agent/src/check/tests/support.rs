@@ -1,4 +1,4 @@
-//! Servers for tests: a thread each, as rude as the test wants.
+//! Test servers with scriptable behavior, each on its own thread.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

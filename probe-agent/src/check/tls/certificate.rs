@@ -1,7 +1,6 @@
-//! What a certificate says about itself.
+//! Extracts names, validity and key details from X.509 certificates.
 //!
-//! Reads any certificate, also of versions and with keys that the verifier refuses. Nothing here
-//! trusts what it reads.
+//! It also parses versions and key types that the verifier rejects, and makes no trust decisions.
 
 use std::net::IpAddr;
 
@@ -17,7 +16,7 @@ use x509_parser::x509::X509Name;
 
 /// Sizes of RSA keys, in bits, whose signatures can be verified.
 const RSA_VERIFIED: std::ops::RangeInclusive<usize> = 2048..=8192;
-/// Longest name of an authority in a reason, in characters.
+/// The maximum length of a name quoted from a certificate, in characters.
 const NAME_MAX: usize = 60;
 
 pub(super) type Parsed<'a> = X509Certificate<'a>;
@@ -27,7 +26,7 @@ pub(in crate::check) fn not_after(certificate: &CertificateDer<'_>) -> Option<Ti
     validity(certificate).map(|validity| validity.not_after)
 }
 
-/// What distinguishes a certificate from others; `None` for one that cannot be read.
+/// A certificate's fingerprint, names and expiry. `None` if it cannot be parsed.
 pub(in crate::check) fn identify(der: &CertificateDer<'_>) -> Option<ServerCertificate> {
     let parsed = read(der)?;
     let hash = digest::digest(&digest::SHA256, der);
@@ -41,7 +40,7 @@ pub(in crate::check) fn identify(der: &CertificateDer<'_>) -> Option<ServerCerti
     })
 }
 
-/// From when to when a certificate is valid; `None` for one that cannot be read.
+/// A certificate's validity period. `None` if it cannot be parsed.
 pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<Validity> {
     read(certificate).as_ref().map(period)
 }
@@ -54,19 +53,19 @@ pub(super) fn period(certificate: &Parsed<'_>) -> Validity {
     }
 }
 
-/// A time of the TLS library.
+/// Converts a rustls timestamp.
 pub(super) fn time(at: UnixTime) -> Time {
     Time::from_secs(i64::try_from(at.as_secs()).unwrap_or(i64::MAX))
 }
 
-/// A certificate's parts; `None` for one that cannot be read.
+/// Parses a certificate.
 pub(super) fn read<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     let parsed = x509_parser::parse_x509_certificate(certificate);
     parsed.ok().map(|(_, parsed)| parsed)
 }
 
-/// Whether the server has shown that it holds the key of its certificate, or cannot be asked to:
-/// signatures by short or unusual keys are not verified by any library in use.
+/// Whether the server proved possession of its private key. Also true for short or unusual keys,
+/// whose signatures no library in use can verify.
 pub(super) fn is_key_proven(
     certificate: &CertificateDer<'_>,
     verifies: impl Fn(&[u8]) -> bool,
@@ -156,7 +155,7 @@ fn matches_host(pattern: &str, host: &str) -> bool {
     }
 }
 
-/// How people call an authority: its common name, else its organisation, else all that it says.
+/// A display name: the common name, else the organization, else the full distinguished name.
 pub(super) fn shown(name: &X509Name<'_>) -> String {
     let mut parts = name.iter_common_name().chain(name.iter_organization());
     let part = parts.find_map(|part| part.as_str().ok());

@@ -1,4 +1,4 @@
-//! The certificates that monitors bring along: read once, and kept for their next checks.
+//! Parses and caches the CAs and client certificates of monitors.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -14,48 +14,48 @@ use vigilmon_common::outcome::ReasonCode;
 use super::trust::Trust;
 use crate::check::failure::Failure;
 
-/// Most that are kept; when there are more, all are read anew.
+/// The cache is cleared when it reaches this many entries.
 const CACHE_MAX: usize = 256;
 
-/// What a monitor's certificates amount to.
+/// A monitor's parsed TLS settings.
 #[derive(Clone, Default)]
 pub(super) struct Own {
-    /// Whom it trusts, where that is not the agent's trust alone.
+    /// The trust store, if the monitor adds CAs to the agent's.
     pub(super) trust: Option<Arc<Trust>>,
-    /// How it shows itself.
+    /// The client certificate and its key.
     pub(super) client: Option<Arc<CertifiedKey>>,
 }
 
-/// Those that were read.
+/// Parsed settings, keyed by their PEM source.
 #[derive(Default)]
 pub(super) struct Cache(Mutex<HashMap<OwnCertificates, Own>>);
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Among them are private keys.
+        // The entries contain private keys.
         f.debug_struct("Cache").finish_non_exhaustive()
     }
 }
 
 impl Cache {
-    /// Reads a monitor's certificates, unless they are known. `store` is what the agent trusts.
+    /// Parses a monitor's certificates, unless they are cached. `store` is the agent's trust store.
     pub(super) fn read(&self, own: &OwnCertificates, store: &Trust) -> Result<Own, Failure> {
         if own.is_empty() {
             return Ok(Own::default());
         }
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = kept.get(own) {
-            return Ok(known.clone());
+        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cached) = cache.get(own) {
+            return Ok(cached.clone());
         }
-        let read = read(own, store).map_err(|wrong| {
-            // They were checked when the monitor was saved; this machine's TLS may still know less.
-            let text = format!("the agent cannot use the monitor's certificates: {wrong}");
+        let read = read(own, store).map_err(|problem| {
+            // They were validated when the monitor was saved, but this agent may support less.
+            let text = format!("the agent cannot use the monitor's certificates: {problem}");
             Failure::ours(ReasonCode::AgentCapability, text)
         })?;
-        if kept.len() >= CACHE_MAX {
-            kept.clear();
+        if cache.len() >= CACHE_MAX {
+            cache.clear();
         }
-        kept.insert(own.clone(), read.clone());
+        cache.insert(own.clone(), read.clone());
         Ok(read)
     }
 }
@@ -78,7 +78,8 @@ fn client_identity(
     let key = PrivateKeyDer::from_pem_slice(client.key.expose().as_bytes()).map_err(unreadable)?;
     let key = provider.key_provider.load_private_key(key);
     let key = key.map_err(|_| "the type or size of the client key is not supported")?;
-    // The coordinator has matched key and certificate. `CertifiedKey::from_der` would refuse X.509 version 1.
+    // The coordinator has verified that the key matches. `CertifiedKey::from_der` would reject
+    // X.509 version 1.
     let pair = CertifiedKey::new(certificates(&client.certificate)?, key);
     Ok(Arc::new(pair))
 }

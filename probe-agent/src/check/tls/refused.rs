@@ -1,7 +1,7 @@
-//! Why a handshake failed, in words and with a remedy.
+//! Translates TLS handshake errors into readable reasons with a fix.
 //!
-//! The libraries' own errors name internal states ("CaUsedAsEndEntity"); whoever runs the server
-//! needs to know what to change there.
+//! Library errors such as `CaUsedAsEndEntity` describe internal states, but the server's operator
+//! needs to know what to change.
 
 use std::io;
 
@@ -12,10 +12,10 @@ use crate::check::failure::{self, Failure};
 
 /// The reason for an alert that rejects a missing or untrusted client certificate.
 pub(super) const CERTIFICATE_REQUIRED: &str = "the server requires a trusted client certificate";
-/// What a server must speak.
+/// The hint for an unsupported TLS version or cipher.
 const MODERN: &str = "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GCM or ChaCha20";
 
-/// What to do about a server that may speak TLS only after a word without it.
+/// The hint for a server that may require STARTTLS.
 pub(in crate::check) const PLAIN_FIRST: &str = "if this port uses STARTTLS, use --smtp, --imap or \
     --pop3 with --starttls";
 
@@ -40,7 +40,7 @@ pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure 
         rustls::Error::InvalidMessage(_) => {
             handshake("the server did not respond with TLS").with_hint(PLAIN_FIRST)
         }
-        // After its certificate came, ciphers are settled: what is missing is ours.
+        // Ciphers were already negotiated, so the cause must be the client certificate.
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if requested => {
             no_client_certificate()
         }
@@ -61,8 +61,8 @@ pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure 
     }
 }
 
-/// Whether a connection ended because the server wants to know its clients. Over TLS 1.3 it says so
-/// after the handshake, when the client has sent its request already.
+/// The failure for an alert about a missing or rejected client certificate. With TLS 1.3, that
+/// alert arrives after the handshake, when the client has already sent its request.
 pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> {
     let inner = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     let rustls::Error::AlertReceived(alert) = inner else {
@@ -88,10 +88,10 @@ fn no_client_certificate() -> Failure {
     )
 }
 
-/// The server took a look at the certificate of the check.
-fn refused_client(why: &str) -> Failure {
+/// The failure for a client certificate that the server rejected for a stated reason.
+fn refused_client(reason: &str) -> Failure {
     handshake(format!(
-        "the server rejected the client certificate because it {why}"
+        "the server rejected the client certificate because it {reason}"
     ))
     .with_hint("specify a new certificate with --client-cert and --client-key")
 }
@@ -104,11 +104,11 @@ fn old_version() -> Failure {
     handshake("the server supports only TLS 1.1 or older, which browsers reject").with_hint(MODERN)
 }
 
-/// What the server said when it ended the handshake.
+/// The failure for the alert with which the server aborted the handshake.
 fn alerted(alert: AlertDescription, host: &str) -> Failure {
     match alert {
         AlertDescription::ProtocolVersion => old_version(),
-        // Servers say the same for a name that they do not know and for want of a common cipher.
+        // Servers send the same alert for an unknown name and for no shared cipher.
         AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity => {
             let text = format!(
                 "the server rejected the TLS handshake: it has no certificate for {host}, an \

@@ -1,4 +1,4 @@
-//! What an agent says.
+//! Converts messages from an agent to the coordinator.
 
 use std::time::Duration;
 
@@ -18,14 +18,14 @@ use crate::convert::{InvalidMessage, cut, id_bytes, id16, micros, millis};
 use crate::v1;
 use crate::v1::agent_message::Message;
 
-/// Longest version that is kept, in bytes.
+/// Version strings are truncated to this many bytes.
 const BUILD_MAX: usize = 100;
-/// Most capabilities, and longest one, that are kept.
+/// Limits both the number of capabilities and the length of each.
 const CAPABILITIES_MAX: usize = 100;
-/// Most faults in a pulse that are kept.
+/// The maximum number of faults kept from a keepalive.
 const FAULTS_MAX: usize = 20;
 
-/// An agent's message as it leaves at `sent`.
+/// Encodes an agent message, with ages relative to `sent`.
 #[must_use]
 pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMessage {
     let message = match message {
@@ -62,7 +62,7 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
     }
 }
 
-/// What an agent's message says that came at `received`. Results come by [`batch_from_wire`].
+/// Decodes an agent message that arrived at `received`. For results, see [`batch_from_wire`].
 ///
 /// # Errors
 /// The message is malformed.
@@ -108,7 +108,7 @@ pub fn agent_message_from_wire(
     })
 }
 
-/// A batch as it leaves at [`Batch::sent`].
+/// Encodes a batch, with ages relative to [`Batch::sent`].
 #[must_use]
 pub fn batch_to_wire(batch: &Batch) -> v1::ResultBatch {
     let results = batch.results.iter();
@@ -121,11 +121,11 @@ pub fn batch_to_wire(batch: &Batch) -> v1::ResultBatch {
     }
 }
 
-/// The results of `agent` that came at `received`. One that cannot be read is told by its number:
-/// it must be refused, or it would be sent for ever.
+/// Decodes a batch that arrived at `received`. Undecodable results are listed by sequence number.
+/// They must be rejected, or the agent would resend them forever.
 ///
 /// # Errors
-/// The numbers of the batch are malformed.
+/// The sequence numbers are invalid.
 pub fn batch_from_wire(
     wire: v1::ResultBatch,
     agent: AgentId,
@@ -190,7 +190,7 @@ fn hello_from_wire(wire: v1::Hello) -> Result<Hello, InvalidMessage> {
             newest: wire.protocol_max,
         },
         capabilities: capabilities
-            .map(|word| cut(word, CAPABILITIES_MAX))
+            .map(|capability| cut(capability, CAPABILITIES_MAX))
             .collect(),
         region: Region::parse(&wire.region).map_err(|error| invalid("region", error))?,
         have: only_position("Hello", "have", &wire.have)?,

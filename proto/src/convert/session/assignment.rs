@@ -1,4 +1,4 @@
-//! Assignments: what an agent has to check, and which state of it the two ends mean.
+//! Converts assignments (the monitors that an agent checks), their revisions and rejections.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(super) fn position_from_wire(wire: &v1::AssignmentState) -> Result<Position,
     })
 }
 
-/// The one position of a list: a session speaks for one scope.
+/// Decodes a list of at most one position, because a session covers a single scope.
 pub(super) fn only_position(
     message: &'static str,
     field: &'static str,
@@ -52,7 +52,7 @@ pub(super) fn only_position(
     }
 }
 
-/// A monitor as an agent is told of it.
+/// Encodes an assigned monitor.
 #[must_use]
 pub fn assigned_to_wire(assigned: &Assigned) -> v1::Assignment {
     match assigned {
@@ -76,11 +76,11 @@ pub fn assigned_to_wire(assigned: &Assigned) -> v1::Assignment {
     }
 }
 
-/// A monitor of the assignment; one whose specification this build cannot read is rejected, and
-/// counts in the digest all the same.
+/// Decodes an assigned monitor. If this version cannot read the specification, the monitor is
+/// rejected but still counts in the digest.
 ///
 /// # Errors
-/// The monitor's id is malformed.
+/// The monitor ID is malformed.
 pub fn assigned_from_wire(wire: v1::Assignment) -> Result<Assigned, InvalidMessage> {
     let monitor = MonitorId::from_bytes(id16("Assignment", "monitor", &wire.monitor)?);
     let spec_hash = wire.spec_hash;
@@ -128,7 +128,7 @@ fn known_from_wire(
     })
 }
 
-/// The part of an assignment that says what is done: all that an inline `CheckNow` has.
+/// Encodes only the check settings of an assignment, as an inline `CheckNow` needs.
 pub(super) fn check_to_wire(check: &CheckSpec) -> v1::Assignment {
     v1::Assignment {
         timeout_ms: millis(check.timeout),
@@ -146,7 +146,7 @@ pub(super) fn check_from_wire(wire: &v1::Assignment) -> Result<CheckSpec, (Rejec
     }
     let kind = wire.kind.clone().map(|kind| kind_from_wire(&kind.into()));
     let kind = kind.transpose().map_err(|problems| {
-        // Values may be credentials' neighbours: name the fields alone.
+        // Report only field names, because values may contain credentials.
         let fields: Vec<&str> = problems
             .as_slice()
             .iter()

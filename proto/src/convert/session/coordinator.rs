@@ -1,4 +1,4 @@
-//! What the coordinator says.
+//! Converts messages from the coordinator to an agent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,6 @@ use crate::convert::{InvalidMessage, id_bytes, id16, millis};
 use crate::v1;
 use crate::v1::coordinator_message::Message;
 
-/// A message of the coordinator as it leaves.
 #[must_use]
 pub fn coordinator_message_to_wire(message: &CoordinatorMessage) -> v1::CoordinatorMessage {
     let message = match message {
@@ -60,7 +59,7 @@ pub fn coordinator_message_to_wire(message: &CoordinatorMessage) -> v1::Coordina
     }
 }
 
-/// What a message of the coordinator says.
+/// Decodes a coordinator message.
 ///
 /// # Errors
 /// The message is malformed.
@@ -102,7 +101,7 @@ pub fn coordinator_message_from_wire(
     })
 }
 
-/// An acknowledgement, on a session or a backfill.
+/// Encodes an acknowledgment for a session or backfill stream.
 #[must_use]
 pub fn ack_to_wire(ack: &Ack) -> v1::Ack {
     let refused = ack.refused.iter().map(|refused| v1::RefusedResult {
@@ -117,11 +116,11 @@ pub fn ack_to_wire(ack: &Ack) -> v1::Ack {
     }
 }
 
-/// What an acknowledgement says. A refusal for a reason that this version does not know is one
-/// all the same: the result must be forgotten.
+/// Decodes an acknowledgment. A rejection with an unknown reason still counts, so that the agent
+/// discards the result.
 ///
 /// # Errors
-/// A refusal names a result that the acknowledgement does not reach.
+/// A rejected result is beyond the acknowledged sequence number.
 pub fn ack_from_wire(wire: v1::Ack) -> Result<Ack, InvalidMessage> {
     if wire.refused.iter().any(|refused| refused.seq > wire.seq) {
         return Err(InvalidMessage::new(

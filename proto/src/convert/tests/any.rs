@@ -1,4 +1,4 @@
-//! Any value of what the two ends say, for properties.
+//! Generators of arbitrary agent protocol values for property tests.
 
 mod coordinator;
 

@@ -109,7 +109,7 @@ static DNS_RCODES: Words = Words {
 };
 
 pub(super) fn to_wire(spec: &DnsSpec) -> v1::CheckKind {
-    // The words are those of the wire, and a test holds them against each other.
+    // The names match the protobuf enum values, which a test verifies.
     let record = v1::DnsRecord::from_str_name(&format!("{RECORD}{}", spec.record));
     let rcode = v1::DnsRcode::from_str_name(&format!("{RCODE}{}", spec.rcode));
     let dns = v1::DnsCheck {

@@ -1,4 +1,4 @@
-//! The agent as its operator runs it, with a coordinator that stores what it sees.
+//! Runs the checks in a standalone agent, with a coordinator that stores the results.
 
 use std::time::{Duration, Instant, SystemTime};
 

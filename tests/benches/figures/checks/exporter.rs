@@ -1,5 +1,4 @@
-//! The same checks by Prometheus's blackbox_exporter, asked over connections that stay open, as
-//! Prometheus asks it.
+//! Runs the checks in blackbox_exporter, scraped over persistent connections as Prometheus does.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The least that a check can be: one thread with blocking sockets, with rustls where there is TLS.
+//! The baseline for checks: one thread with blocking sockets, and rustls for TLS.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,6 +1,8 @@
-//! Gives the monitors of a stopped coordinator a past, for the figures: `vigilmon-with-a-past DATA DAYS`.
+//! Generates history for the monitors of a stopped coordinator, for the benchmarks:
+//! `vigilmon-with-a-past DATA DAYS`.
 //!
-//! Each had an outage and an unobserved hour a week; the coordinator restarted once a day.
+//! Each monitor gets one outage and one unobserved hour per week, and the coordinator one restart
+//! per day.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,9 +19,9 @@ use vigilmon_runtime::clock::SystemClock;
 const HOUR: Duration = Duration::from_hours(1);
 const HOURS_A_DAY: u32 = 24;
 const HOURS_A_WEEK: u32 = 7 * HOURS_A_DAY;
-/// Changes of one commit.
+/// The maximum number of changes per commit.
 const CHANGES_MAX: usize = 1000;
-/// How long an outage lasted, and the break of a restart.
+/// The duration of each outage and restart.
 const SHORT: Duration = Duration::from_mins(5);
 
 #[tokio::main]
@@ -47,8 +49,8 @@ async fn main() -> anyhow::Result<()> {
             }))
         })
         .collect();
-    for some in monitors.chunks(CHANGES_MAX) {
-        opened.stores.state.commit(some.to_vec()).await?;
+    for chunk in monitors.chunks(CHANGES_MAX) {
+        opened.stores.state.commit(chunk.to_vec()).await?;
     }
     let history = &opened.stores.history;
     for ago in 1..=hours {
@@ -61,8 +63,8 @@ async fn main() -> anyhow::Result<()> {
         let restarts = ago % HOURS_A_DAY == 0;
         let ran = if restarts { HOUR - SHORT } else { HOUR };
         let mut marks = vec![mark(Marked::Running, from, ran)];
-        for (place, id) in (0_u32..).zip(opened.state.monitors.keys()) {
-            if (place + ago) % HOURS_A_WEEK == 0 {
+        for (index, id) in (0_u32..).zip(opened.state.monitors.keys()) {
+            if (index + ago) % HOURS_A_WEEK == 0 {
                 let mut incident = *id.as_bytes();
                 incident[..4].copy_from_slice(&ago.to_be_bytes());
                 let down = Marked::Down(*id, IncidentId::from_bytes(incident));

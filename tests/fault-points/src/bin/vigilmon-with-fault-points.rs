@@ -1,4 +1,4 @@
-//! `vigilmon`, which `VIGILMON_FAULT` can end.
+//! A `vigilmon` that crashes at the fault point in `VIGILMON_FAULT`.
 
 fn main() -> std::process::ExitCode {
     vigilmon_fault_points::install();

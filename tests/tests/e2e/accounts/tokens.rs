@@ -1,4 +1,4 @@
-//! Tokens and regions: who may do what, who did it, and what a region's name is.
+//! Token roles, their attribution in the audit log, and region names.
 
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::receiver::Receiver;

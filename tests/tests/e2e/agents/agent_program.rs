@@ -1,4 +1,4 @@
-//! `vigilmon-agent` as a program: what it says when it cannot do its work, and how it ends.
+//! The error messages and shutdown of the `vigilmon-agent` binary.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Many monitors of one site at once, which has a rate limit as usual ones have.
+//! Many monitors that start together against one site with a typical rate limit.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A coordinator and its agents on machines of their own, with the settings that come with them.
+//! A coordinator and its agents on separate machines, with the shipped settings.
 
 use std::ffi::OsString;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Agents that reach nothing.
+//! Blind agents, which cannot reach their reference servers.
 
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Agents of processes of their own: they come, they go, they outlive the coordinator.
+//! Standalone agents that connect, disconnect and outlive the coordinator.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Real applications lose their database, and their cache: what their operators hear.
+//! The alerts when real applications lose their database or cache.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Slack and Discord: what arrives there, and what becomes of what they refuse.
+//! The content of Slack and Discord notifications, and the handling of rejections.
 
 use std::time::Duration;
 

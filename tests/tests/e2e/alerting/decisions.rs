@@ -1,4 +1,4 @@
-//! Flapping, quarantine and advice, as receivers and operators meet them.
+//! Flapping, quarantine and configuration advice in notifications and the CLI.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! Receivers that misbehave: every attempt carries the same key and body, and nothing is lost.
+//! Delivery to failing webhook receivers: every attempt has the same idempotency key and body, and
+//! nothing is lost.
 
 use std::time::Duration;
 

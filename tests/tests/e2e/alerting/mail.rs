@@ -1,4 +1,4 @@
-//! Mail through relays that want encryption and a password, and to receivers of whom some refuse it.
+//! Email through SMTP servers that require TLS and authentication, or reject some recipients.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What users are promised in numbers and in words, on the built programs: what counts as a
-//! failure, how soon who hears of it, how often, and of what nobody is woken.
+//! The alerting guarantees: what counts as a failure, how soon and how often channels are notified,
+//! and what causes no alert.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! How many regions must agree before anybody hears of it.
+//! The quorum of regions that an alert requires.
 
 use std::time::Duration;
 

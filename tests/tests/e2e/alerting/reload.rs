@@ -1,4 +1,4 @@
-//! A target is reloaded under monitoring, and loses a worker: nobody hears of it.
+//! A target that is reloaded or loses a worker causes no alert.
 
 use std::time::SystemTime;
 

@@ -1,4 +1,4 @@
-//! Who is told: routes, steps that wait for an acknowledgement, and the explanation of both.
+//! Routes, escalation steps and routing explanations.
 
 use std::time::Duration;
 

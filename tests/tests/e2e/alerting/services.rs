@@ -1,4 +1,4 @@
-//! PagerDuty, Telegram, Teams and ntfy, and the link that acknowledges.
+//! PagerDuty, Telegram, Teams and ntfy, and the acknowledgment link.
 
 use reqwest::Method;
 use vigilmon_tests::background::ask;

@@ -1,4 +1,5 @@
-//! Messages wait in a silence: none is lost, none comes twice, and operators learn why one did not come.
+//! Silences hold notifications without losing or duplicating them, and operators can see why one is
+//! held.
 
 use std::fs;
 use std::time::SystemTime;

@@ -1,4 +1,5 @@
-//! Many monitors fail together: people get a few messages, programs get all.
+//! Alert storms: channels for people receive a few digests, and channels for programs every
+//! notification.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Uptime is what a site itself says of its outage, and nothing is claimed of the time in which the
-//! coordinator was away.
+//! Uptime matches the outage that the target logged, and excludes coordinator downtime.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! Warnings: what people hear of before it is an outage.
+//! Warnings about slow responses and expiring certificates.
 
 use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

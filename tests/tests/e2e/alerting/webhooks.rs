@@ -1,5 +1,4 @@
-//! Receivers of webhooks, as integrators write them by the documentation: what is signed is
-//! taken, once; what is not is refused.
+//! The documented webhook receivers accept each signed request once, and reject all others.
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Other programs use the API as its documentation says: generated code, reflection.
+//! The documented gRPC clients: generated code and reflection.
 
 use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::process::Process;

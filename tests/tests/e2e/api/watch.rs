@@ -1,4 +1,4 @@
-//! Watching: every transition once and in order, over crashes and breaks.
+//! The event stream delivers every transition once and in order, across crashes and disconnections.
 
 use serde_json::Value;
 use vigilmon_tests::process::Process;

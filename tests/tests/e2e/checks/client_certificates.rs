@@ -1,4 +1,4 @@
-//! Servers with an authority of their own, which want to know their clients.
+//! Checks of servers that use a private CA and require mTLS.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Names, asked for at a real name server.
+//! DNS checks against a real server.
 
 use std::fs;
 

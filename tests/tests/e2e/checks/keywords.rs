@@ -1,8 +1,8 @@
-//! What monitors demand of real applications: status, keyword and JSON, and keywords that miss by
-//! white space alone.
+//! Status, keyword and JSON assertions against real applications, including keywords that differ
+//! only in whitespace.
 //!
-//! Litestar and Flask write JSON without white space; Flask's developers see it laid out, and so
-//! give keywords that production never answers.
+//! Litestar and Flask write compact JSON. Flask's debug mode pretty-prints it, so developers copy
+//! keywords that never match in production.
 
 use serde_json::Value;
 use vigilmon_tests::application::{Application, Databases};

@@ -1,4 +1,4 @@
-//! Ports, certificates and gRPC services, watched at real servers: up, down, and too late.
+//! TCP, TLS and gRPC checks against real servers: success, failure and timeout.
 
 use std::fs;
 use std::net::TcpListener;

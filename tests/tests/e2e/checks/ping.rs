@@ -1,4 +1,4 @@
-//! Hosts that answer pings, on machines of their own: what an agent may do there, and what gets lost on the way.
+//! Ping checks between network namespaces: ICMP permissions and packet loss.
 
 use std::ffi::OsString;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! Both applications are watched by one file, and its one route tells mail and Slack, and whoever
-//! is on call when nobody takes it.
+//! One configuration file monitors both applications. Its route notifies email and Slack, and
+//! escalates to the on-call channel.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The commands as scripts use them: what they print as JSON, and how they exit.
+//! The JSON output and exit codes of commands, which scripts rely on.
 
 use vigilmon_coordinator::store::FORMAT;
 use vigilmon_tests::process::Plan;

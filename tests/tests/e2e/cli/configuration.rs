@@ -1,4 +1,4 @@
-//! Configuration as code: files applied, refused, compared and written.
+//! Configuration as code: applying, validating, comparing and exporting files.
 
 use std::fmt::Write as _;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What is refused at the command line: with field, value and remedy, and nothing changed.
+//! Invalid CLI input is rejected with the field, the value and a fix, and changes nothing.
 
 use vigilmon_tests::up::{Options, Up};
 

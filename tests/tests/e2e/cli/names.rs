@@ -1,4 +1,4 @@
-//! Names in any script: wherever a name travels, it stays what it is.
+//! Unicode names are preserved in every interface.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

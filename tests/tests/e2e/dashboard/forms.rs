@@ -1,4 +1,4 @@
-//! The forms of monitors, channels and routes as browsers without scripts send them.
+//! The monitor, channel and route forms, without JavaScript.
 
 use serde_json::json;
 use vigilmon_tests::receiver::Receiver;

@@ -1,4 +1,4 @@
-//! What the HTTP port serves: the demonstration, and probes of the coordinator itself.
+//! The HTTP port: the demo, live updates, host validation, sign-in throttling and health probes.
 
 use http::{HeaderMap, HeaderValue, Method, Version, header};
 use serde_json::Value;

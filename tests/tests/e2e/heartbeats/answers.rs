@@ -1,5 +1,4 @@
-//! What the command line says of heartbeats and their incidents: all that is wrong at once, what
-//! happened to what, and when the next ping is due.
+//! CLI output for heartbeats and their incidents: errors, incident lists and due times.
 
 use vigilmon_tests::cli::Done;
 use vigilmon_tests::wait;

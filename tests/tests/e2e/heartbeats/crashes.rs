@@ -1,5 +1,5 @@
-//! The coordinator is killed under a load of pings, and at its worst moments: every ping that was
-//! answered is there afterwards, no job that pinged in time is alarmed, and a miss is told once.
+//! The coordinator crashes under ping load and at fault points. Every acknowledged ping survives,
+//! punctual jobs cause no alert, and a missed ping is notified once.
 
 use std::collections::BTreeSet;
 use std::fs;

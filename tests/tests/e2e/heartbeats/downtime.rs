@@ -1,5 +1,4 @@
-//! A ping that may be missing through the coordinator's own downtime is not held against a job; any
-//! other is.
+//! A missed ping causes an alert unless coordinator downtime could explain it.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Pings of one heartbeat that come faster than they are stored one by one.
+//! Pings of one heartbeat that arrive too fast to be stored individually.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The form of a heartbeat as browsers without scripts send it: added, edited, too late, refused.
+//! The heartbeat form without JavaScript: creation, edits, conflicts and validation errors.
 
 use vigilmon_tests::background::Answer;
 

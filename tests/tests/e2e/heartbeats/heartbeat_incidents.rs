@@ -1,5 +1,5 @@
-//! Incidents of heartbeats are incidents: failures and overruns open them, people take, explain and
-//! close them, and they go where routes say, beside those of monitors.
+//! Heartbeat incidents: failures and overruns open them, and they are acknowledged, resolved and
+//! routed like those of monitors.
 
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
-//! The tutorials' jobs as they are taught, scaled down: APScheduler in a Litestar and in a Flask
-//! application. They fail, hang and recover; each end of silence is told once, to everybody.
+//! The tutorials' APScheduler jobs in Litestar and Flask applications. They fail, hang and recover,
+//! and each change notifies every channel once.
 //!
-//! A day and an hour, and five minutes, are eight seconds here; the jobs run twice a second.
+//! The tutorials' intervals of 25 hours and five minutes are scaled down to eight seconds, and the
+//! jobs run twice a second.
 
 use std::time::{Duration, Instant};
 

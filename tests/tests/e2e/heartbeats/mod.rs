@@ -1,7 +1,7 @@
-//! Heartbeats: jobs that ping, that stop, fail, hang and recover, and what their operators hear.
+//! Heartbeats: the notifications for jobs that ping, stop, fail, hang and recover.
 //!
-//! One task owns all heartbeats however many own the monitors, so this is tested with one owner;
-//! what crosses owners is in `heartbeat_incidents`.
+//! One task owns all heartbeats regardless of the number of monitor owners, so these tests use one
+//! owner. `heartbeat_incidents` covers behavior across owners.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Snippets while the coordinator is away: a job that ends in a short restart gets its ping through.
+//! The snippets retry their pings during a short coordinator restart.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What users are promised of heartbeats, in numbers and in words.
+//! The heartbeat guarantees: deadlines, notifications, accepted requests and latency.
 
 use std::time::{Duration, Instant};
 

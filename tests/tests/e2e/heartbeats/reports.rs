@@ -1,4 +1,4 @@
-//! Jobs that were written for other monitors: what they send with curl counts as they mean it.
+//! Compatibility with the curl requests of jobs that were written for other monitoring tools.
 
 use std::process::Command;
 

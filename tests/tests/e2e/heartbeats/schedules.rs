@@ -1,5 +1,4 @@
-//! Schedules as people have them at hand: pasted lines are answered with what to write, and what an
-//! expression means is seen before the first ping.
+//! Cron schedules: hints for pasted lines, and a preview of the next run times.
 
 use std::fs;
 

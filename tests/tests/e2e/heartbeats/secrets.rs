@@ -1,5 +1,4 @@
-//! The token in a ping URL is a secret: it counts, and is shown to those alone who may change the
-//! heartbeat.
+//! The token in a ping URL is a secret, visible only to users who may edit the heartbeat.
 
 use std::fs;
 use std::path::Path;

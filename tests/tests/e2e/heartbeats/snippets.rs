@@ -1,5 +1,5 @@
-//! What `--snippets` prints is run as it stands: only where the job lies is the test's. What needs a
-//! cluster or a service of others is parsed, and the commands in it are run.
+//! Runs the output of `--snippets` unchanged, except for the job's path. Snippets that need a
+//! cluster or an external service are parsed, and their commands are run.
 
 use std::path::Path;
 use std::process::Command;

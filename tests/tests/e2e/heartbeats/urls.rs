@@ -1,4 +1,4 @@
-//! Ping URLs: rotated, by slug, for POST alone, of a paused heartbeat; and what is shown of pings.
+//! Ping URLs: rotation, slugs, POST-only and paused heartbeats, and the ping history.
 
 use http::Method;
 use vigilmon_tests::background::{ask, send};

@@ -1,4 +1,4 @@
-//! A backup of a running coordinator, and what a restore makes of it; and what the doctor says.
+//! Online backups, restores, `doctor`, shell completions and man pages.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

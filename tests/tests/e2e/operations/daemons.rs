@@ -1,5 +1,4 @@
-//! Both daemons as operators configure them: by files, checked before a start and read again at
-//! SIGHUP.
+//! The config files of both daemons: validation before startup, and reloading on SIGHUP.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

@@ -1,5 +1,5 @@
-//! A port in use, a data folder that cannot be used, a damaged store, a full disk: a clear message,
-//! a non-zero exit, and nothing lost.
+//! A port in use, an unusable data directory, a damaged store or a full disk causes a clear error
+//! and a non-zero exit, without data loss.
 
 use std::fs;
 use std::net::TcpListener;

@@ -1,4 +1,4 @@
-//! The coordinator ends at the worst moments: nothing is lost, nothing is said twice.
+//! Coordinator restarts and crashes at fault points lose nothing and duplicate no notification.
 
 use std::fs;
 

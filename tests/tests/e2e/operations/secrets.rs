@@ -1,4 +1,4 @@
-//! What is secret stays so: in logs, in messages, in answers, and on disk.
+//! Secrets do not leak into logs, notifications, responses or files.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What a service manager hears of the daemons, on a real socket.
+//! The daemons' notifications to the service manager, over a real socket.
 
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;

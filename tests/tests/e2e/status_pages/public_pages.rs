@@ -1,4 +1,4 @@
-//! Status pages as their readers, proxies and machines meet them.
+//! Public status pages under load, on custom domains and behind a caching proxy.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What is asked of a target, and what must not be: URLs, credentials, redirects.
+//! Tests the validation of HTTP requests: URLs, credentials and redirects.
 
 use super::*;
 

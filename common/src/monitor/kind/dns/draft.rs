@@ -1,4 +1,4 @@
-//! The kind `dns` of a draft.
+//! Validates the settings of a DNS check.
 
 use std::net::IpAddr;
 
@@ -11,10 +11,10 @@ use crate::monitor::kind::address::HostName;
 use crate::monitor::kind::options::{self, OptionsDraft, SpeaksTls};
 use crate::problem::{InvalidWord, Problems};
 
-/// Most answers that one monitor demands.
+/// The maximum number of expected records per monitor.
 const ANSWERS_MAX: usize = 32;
 
-/// The flags of kind `dns` as a user gives them. Empty texts and lists are as good as absent.
+/// An unvalidated `dns` check. Empty strings and lists count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct DnsDraft {
     /// `--dns NAME`, `dns.name`.
@@ -29,15 +29,15 @@ pub struct DnsDraft {
     pub answer: Option<Vec<String>>,
     /// `--rcode`.
     pub rcode: Option<String>,
-    /// What it shares with other kinds.
+    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
 impl DnsDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `dns`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `dns` that is malformed, out of range, or a denied address.
     pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<DnsSpec, Problems> {
         let mut problems = Problems::none();
         let record = word("record", self.record.as_deref(), &mut problems);
@@ -71,7 +71,7 @@ impl DnsDraft {
             }),
             transport: word("transport", self.transport.as_deref(), &mut problems)
                 .unwrap_or_default(),
-            // Without a type that is understood nobody can say what an answer to it may be.
+            // Expected records cannot be validated without a valid record type.
             answers: record
                 .map(|record| self.check_answers(record, &mut problems))
                 .unwrap_or_default(),
@@ -88,11 +88,11 @@ impl DnsDraft {
 
     fn check_name(&self, record: Option<Record>, problems: &mut Problems) -> Option<String> {
         const FIELD: &str = "name";
-        let given = self.name.as_deref().unwrap_or_default().trim();
-        if given == "." {
-            return Some(given.to_owned());
+        let input = self.name.as_deref().unwrap_or_default().trim();
+        if input == "." {
+            return Some(input.to_owned());
         }
-        let host = HostName::check(FIELD, Some(given), problems)?;
+        let host = HostName::check(FIELD, Some(input), problems)?;
         let Some(ip) = host.ip() else {
             let name = host.as_str();
             return Some(name.strip_suffix('.').unwrap_or(name).to_owned());
@@ -108,13 +108,13 @@ impl DnsDraft {
 
     fn check_answers(&self, record: Record, problems: &mut Problems) -> Vec<Answer> {
         const FIELD: &str = "answer";
-        let given = self.answer.as_deref().unwrap_or_default();
-        if given.len() > ANSWERS_MAX {
-            let message = format!("too many answers ({})", given.len());
+        let input = self.answer.as_deref().unwrap_or_default();
+        if input.len() > ANSWERS_MAX {
+            let message = format!("too many answers ({})", input.len());
             problems.add(FIELD, message, format!("specify at most {ANSWERS_MAX}"));
         }
-        let mut answers: Vec<Answer> = Vec::with_capacity(given.len());
-        for text in given {
+        let mut answers: Vec<Answer> = Vec::with_capacity(input.len());
+        for text in input {
             match Answer::parse(record, text) {
                 Some(answer) if answers.contains(&answer) => {}
                 Some(answer) => answers.push(answer),
@@ -137,19 +137,19 @@ impl DnsDraft {
     }
 }
 
-/// The word that stands at a field; its default where there is none, nothing where it is wrong.
-fn word<T>(field: &str, given: Option<&str>, problems: &mut Problems) -> Option<T>
+/// Parses an enum field. Returns the default if it is absent, and `None` if it is invalid.
+fn word<T>(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<T>
 where
     T: Default + std::str::FromStr<Err = InvalidWord>,
 {
-    let Some(text) = given.filter(|text| !text.trim().is_empty()) else {
+    let Some(text) = input.filter(|text| !text.trim().is_empty()) else {
         return Some(T::default());
     };
-    let refused = |error: InvalidWord| problems.add(field, error.to_string(), "");
-    text.parse().map_err(refused).ok()
+    let reject = |error: InvalidWord| problems.add(field, error.to_string(), "");
+    text.parse().map_err(reject).ok()
 }
 
-/// The name under which the name of an address is kept (RFC 1035, section 3.5; RFC 3596, section 2.5).
+/// The name for a reverse lookup (RFC 1035, section 3.5; RFC 3596, section 2.5).
 fn name_of(ip: IpAddr) -> String {
     match ip {
         IpAddr::V4(ip) => {

@@ -7,19 +7,19 @@ const SERVERS_SHOWN: usize = 2;
 
 impl DnsSpec {
     /// The reason for NXDOMAIN, which refers to the last name of a CNAME chain (RFC 6604).
-    pub(super) fn nonexistent(&self, answered: &Answered) -> String {
+    pub(super) fn nonexistent(&self, response: &Answered) -> String {
         let name = &self.name;
-        match chain(answered) {
+        match chain(response) {
             Some(chain) => format!("{name} is a CNAME to {chain}, which does not exist"),
             None => format!("{name} does not exist"),
         }
     }
 
     /// The reason for NOERROR without a record of the requested type.
-    pub(super) fn no_records(&self, answered: &Answered) -> String {
+    pub(super) fn no_records(&self, response: &Answered) -> String {
         let Self { name, record, .. } = self;
-        match chain(answered) {
-            Some(chain) if self.is_loop(answered) => {
+        match chain(response) {
+            Some(chain) if self.is_loop(response) => {
                 format!("{name} has a CNAME loop: it points to {chain}")
             }
             Some(chain) => {
@@ -27,24 +27,24 @@ impl DnsSpec {
                     "{name}: the server returned a CNAME to {chain}, without any {record} record"
                 )
             }
-            None if answered.referral.is_empty() => format!("{name} has no {record} record"),
+            None if response.referral.is_empty() => format!("{name} has no {record} record"),
             None => {
-                let shown = answered.referral.len().min(SERVERS_SHOWN);
-                let servers = answered.referral[..shown].join(", ");
+                let shown = response.referral.len().min(SERVERS_SHOWN);
+                let servers = response.referral[..shown].join(", ");
                 format!("{name}: the server returned a referral to {servers} instead of an answer")
             }
         }
     }
 
     /// The fix for a response that failed the check. Empty if the reason is sufficient.
-    pub(super) fn hint(&self, answered: &Answered) -> String {
+    pub(super) fn hint(&self, response: &Answered) -> String {
         if self.rcode != Rcode::NOERROR {
             return String::new();
         }
         let record = self.record;
-        let is_empty = answered.rcode == Rcode::NOERROR && answered.records.is_empty();
-        match (answered.rcode, answered.aliases.first()) {
-            _ if self.is_loop(answered) && answered.records.is_empty() => {
+        let is_empty = response.rcode == Rcode::NOERROR && response.records.is_empty();
+        match (response.rcode, response.aliases.first()) {
+            _ if self.is_loop(response) && response.records.is_empty() => {
                 "change one of the CNAME records to break the loop".to_owned()
             }
             (Rcode::NXDOMAIN, Some(_)) => {
@@ -73,7 +73,7 @@ impl DnsSpec {
                 };
                 format!("to check the alias, use --record CNAME --answer {target}; {otherwise}")
             }
-            (_, None) if is_empty && !answered.referral.is_empty() => {
+            (_, None) if is_empty && !response.referral.is_empty() => {
                 "set --server to an authoritative server for the name, or to a recursive resolver"
                     .to_owned()
             }
@@ -81,15 +81,15 @@ impl DnsSpec {
         }
     }
 
-    fn is_loop(&self, answered: &Answered) -> bool {
-        let split = answered.aliases.split_last();
+    fn is_loop(&self, response: &Answered) -> bool {
+        let split = response.aliases.split_last();
         split.is_some_and(|(last, earlier)| *last == self.name || earlier.contains(last))
     }
 }
 
 /// The end of the CNAME chain and how it was reached: `c.example (through b.example)`.
-fn chain(answered: &Answered) -> Option<String> {
-    Some(match answered.aliases.split_last()? {
+fn chain(response: &Answered) -> Option<String> {
+    Some(match response.aliases.split_last()? {
         (last, []) => last.clone(),
         (last, earlier) => format!("{last} (through {})", earlier.join(", ")),
     })

@@ -1,5 +1,5 @@
-//! Records of the DNS: their types, and their data in one form, so that what users write can be compared with what a
-//! name server answers.
+//! DNS record types, and the normalization of record data for comparing expected and actual
+//! records.
 
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -9,7 +9,7 @@ use url::Host;
 
 use crate::problem::InvalidWord;
 
-/// A type of records that can be asked for.
+/// A supported DNS record type.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Record {
     /// IPv4 addresses.
@@ -17,19 +17,19 @@ pub enum Record {
     A,
     /// IPv6 addresses.
     Aaaa,
-    /// Who may issue certificates.
+    /// The CAs that may issue certificates.
     Caa,
-    /// The name that this one stands for.
+    /// The canonical name of an alias.
     Cname,
     /// Mail servers.
     Mx,
     /// Name servers.
     Ns,
-    /// The name of an address.
+    /// Reverse lookups.
     Ptr,
-    /// The zone's serial number and times.
+    /// The zone's serial number and timers.
     Soa,
-    /// Where a service is.
+    /// Service locations.
     Srv,
     /// Texts, such as SPF and DKIM.
     Txt,
@@ -42,14 +42,13 @@ enum Part {
     V6,
     Name,
     Number,
-    /// A word in any case.
+    /// A case-insensitive token.
     Word,
-    /// Any text; takes the rest of a line.
+    /// Free text up to the end of the line.
     Text,
 }
 
 impl Record {
-    /// Every type.
     pub const ALL: [Self; 10] = [
         Self::A,
         Self::Aaaa,
@@ -63,7 +62,7 @@ impl Record {
         Self::Txt,
     ];
 
-    /// The word for it in all interfaces.
+    /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -80,7 +79,7 @@ impl Record {
         }
     }
 
-    /// The fields of its data, and the place of the one that says enough by itself.
+    /// The fields of the record data, and the index of the main field, which can be matched alone.
     const fn parts(self) -> (&'static [Part], usize) {
         use Part::{Name, Number, Text, V4, V6, Word};
         match self {
@@ -95,7 +94,7 @@ impl Record {
         }
     }
 
-    /// What its data looks like.
+    /// Describes the record data in errors.
     pub(super) const fn example(self) -> &'static str {
         match self {
             Self::A => "an IPv4 address, such as 192.0.2.10",
@@ -119,10 +118,10 @@ impl fmt::Display for Record {
 impl FromStr for Record {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
-        let is_it = |record: &Self| record.as_str().eq_ignore_ascii_case(text.trim());
+        let is_match = |record: &Self| record.as_str().eq_ignore_ascii_case(text.trim());
         Self::ALL
             .into_iter()
-            .find(is_it)
+            .find(is_match)
             .ok_or_else(|| InvalidWord {
                 value: text.chars().take(40).collect(),
                 allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
@@ -130,26 +129,25 @@ impl FromStr for Record {
     }
 }
 
-/// The data of one record: its fields in one form, whatever the case of names, a dot at their end, or how an address is
-/// written.
+/// The data of one record, with case, trailing dots and address notation normalized.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Data {
     fields: Vec<String>,
 }
 
 impl Data {
-    /// The data of a record as it came from a name server, field by field: texts without quotes, addresses and numbers
-    /// as they are usually printed.
+    /// Normalizes a record from a response. Text fields must be unquoted, and addresses and numbers
+    /// in their standard notation.
     #[must_use]
     pub fn answered(record: Record, fields: Vec<String>) -> Self {
         let (parts, _) = record.parts();
-        let plain = |(part, field): (&Part, String)| match part {
+        let normalize = |(part, field): (&Part, String)| match part {
             Part::Name => plain_name(&field),
             Part::Word => field.to_ascii_lowercase(),
             Part::V4 | Part::V6 | Part::Number | Part::Text => field,
         };
         Self {
-            fields: parts.iter().zip(fields).map(plain).collect(),
+            fields: parts.iter().zip(fields).map(normalize).collect(),
         }
     }
 
@@ -168,8 +166,8 @@ impl fmt::Display for Data {
     }
 }
 
-/// What one record must say: its whole data, or the field that says enough by itself, as the mail server of an MX record
-/// does without its preference.
+/// An expected record: either all fields or only the main one, such as the mail server of an MX
+/// record without its preference.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Answer {
     record: Record,
@@ -177,10 +175,11 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Reads the data of a record as people and zone files write it; `None` where it can be none of that type.
+    /// Parses record data as typed or in zone file syntax. Returns `None` if it is invalid for the
+    /// type.
     #[must_use]
     pub fn parse(record: Record, text: &str) -> Option<Self> {
-        let (parts, telling) = record.parts();
+        let (parts, main_index) = record.parts();
         let text = text.trim();
         let whole = || {
             let mut rest = text;
@@ -194,22 +193,21 @@ impl Answer {
             }
             rest.is_empty().then_some(fields)
         };
-        let alone = || read(parts[telling], text).map(|field| vec![field]);
-        let fields = whole().or_else(alone)?;
+        let main_field = || read(parts[main_index], text).map(|field| vec![field]);
+        let fields = whole().or_else(main_field)?;
         Some(Self { record, fields })
     }
 
-    /// Whether this data is what it must be.
     #[must_use]
     pub fn is_met_by(&self, data: &Data) -> bool {
-        let (_, telling) = self.record.parts();
+        let (_, main_index) = self.record.parts();
         match &self.fields[..] {
-            [alone] => {
-                data.fields.get(telling) == Some(alone)
+            [main_field] => {
+                data.fields.get(main_index) == Some(main_field)
                     || (self.record == Record::Caa
                         && data
                             .issuer()
-                            .is_some_and(|ca| ca.eq_ignore_ascii_case(alone)))
+                            .is_some_and(|ca| ca.eq_ignore_ascii_case(main_field)))
             }
             whole => data.fields == whole,
         }
@@ -217,7 +215,7 @@ impl Answer {
 }
 
 impl fmt::Display for Answer {
-    /// [`Answer::parse`] reads it back.
+    /// Round-trips through [`Answer::parse`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_fields(&self.fields, f)
     }
@@ -235,7 +233,7 @@ fn read(part: Part, text: &str) -> Option<String> {
     }
 }
 
-/// A name in the form of [`plain_name`], where the text can be one.
+/// Validates a name and normalizes it with [`normalize_name`].
 fn read_name(text: &str) -> Option<String> {
     if text == "." {
         return Some(text.to_owned());
@@ -243,7 +241,7 @@ fn read_name(text: &str) -> Option<String> {
     let name = match Host::parse(text) {
         Ok(Host::Domain(name)) => name,
         Ok(Host::Ipv4(_) | Host::Ipv6(_)) => return None,
-        // A mailbox in a SOA record may have a dot of its own: `first\.last.example.com`.
+        // The mailbox in an SOA record may contain an escaped dot: `first\.last.example.com`.
         Err(_) if text.is_ascii() => text.to_owned(),
         Err(_) => return None,
     };
@@ -252,35 +250,35 @@ fn read_name(text: &str) -> Option<String> {
     is_name.then(|| plain_name(&name))
 }
 
-/// A name in lower case, without the dot at its end; the root stays a dot.
+/// Lowercases a name and removes the trailing dot, except from the root.
 fn plain_name(name: &str) -> String {
     let bare = name.strip_suffix('.').filter(|bare| !bare.is_empty());
     bare.unwrap_or(name).to_ascii_lowercase()
 }
 
-/// The text of strings in quotes, as zone files have it: `"v=spf1 " "-all"` is one text in two strings.
+/// Unquotes and concatenates zone file strings, such as `"v=spf1 " "-all"`.
 fn unquoted(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
-    let mut is_within = false;
+    let mut in_quotes = false;
     while let [byte, after @ ..] = rest {
         rest = after;
         match byte {
-            b'"' => is_within = !is_within,
-            b'\\' if is_within => {
+            b'"' => in_quotes = !in_quotes,
+            b'\\' if in_quotes => {
                 let (escaped, after) = escaped(rest)?;
                 bytes.push(escaped);
                 rest = after;
             }
-            _ if is_within => bytes.push(*byte),
+            _ if in_quotes => bytes.push(*byte),
             _ if byte.is_ascii_whitespace() => {}
             _ => return None,
         }
     }
-    (!is_within).then(|| String::from_utf8_lossy(&bytes).into_owned())
+    (!in_quotes).then(|| String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// The byte that stands behind a backslash: `\"`, or `\034` by its number.
+/// Decodes the escape after a backslash: a literal (`\"`) or a decimal byte value (`\034`).
 fn escaped(rest: &[u8]) -> Option<(u8, &[u8])> {
     match rest.split_first_chunk::<3>() {
         Some((digits, after)) if digits.iter().all(u8::is_ascii_digit) => {
@@ -292,8 +290,8 @@ fn escaped(rest: &[u8]) -> Option<(u8, &[u8])> {
 }
 
 fn write_fields(fields: &[String], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    for (place, field) in fields.iter().enumerate() {
-        if place > 0 {
+    for (index, field) in fields.iter().enumerate() {
+        if index > 0 {
             f.write_str(" ")?;
         }
         if field.is_empty() || field.starts_with('"') || field.trim() != field {

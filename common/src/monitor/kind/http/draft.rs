@@ -1,4 +1,4 @@
-//! The kind `http` of a draft.
+//! Validates the settings of an HTTP check.
 
 use std::time::Duration;
 
@@ -19,11 +19,9 @@ use crate::monitor::kind::{CheckProxy, CustomResolver, MinValidity, options};
 use crate::problem::Problems;
 use crate::redact::{self, Secret};
 
-/// Most redirects that may be followed.
 const REDIRECTS_MAX: u32 = 20;
 
-/// The flags of kind `http` as a user gives them. Empty texts, empty lists and zero durations are
-/// as good as absent.
+/// An unvalidated `http` check. Empty strings, empty lists and zero durations count as absent.
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct HttpDraft {
     /// `--http URL`, `http.url`.
@@ -50,7 +48,7 @@ pub struct HttpDraft {
     pub expect_header: Option<Vec<String>>,
     /// `--max-latency`.
     pub max_latency: Option<Duration>,
-    /// `--degraded-latency`: one or two.
+    /// `--degraded-latency`: one or two thresholds.
     pub degraded_latency: Option<Vec<Duration>>,
     /// `--follow-redirects`.
     pub follow_redirects: Option<u32>,
@@ -88,10 +86,10 @@ impl std::fmt::Debug for HttpDraft {
 }
 
 impl HttpDraft {
-    /// Makes a specification, or says everything that is wrong, by the names below `http`.
+    /// Validates the draft.
     ///
     /// # Errors
-    /// Something is malformed, out of bounds, or names an address that is denied.
+    /// Every field below `http` that is malformed, out of range, or a denied address.
     pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<HttpSpec, Problems> {
         self.check_for(&HTTP_SCHEMES, addresses)
     }
@@ -104,9 +102,10 @@ impl HttpDraft {
     ) -> Result<HttpSpec, Problems> {
         let mut problems = Problems::none();
         let url = self.check_url(schemes, addresses, &mut problems);
-        // A stand-in lets the other fields be checked too; with a problem noted it goes nowhere.
-        let stand_in = || Url::parse("http://stand-in/").expect("a constant URL");
-        let mut spec = HttpSpec::to(url.unwrap_or_else(stand_in));
+        // A placeholder URL lets validation continue. It is never returned, because a problem was
+        // added.
+        let placeholder = || Url::parse("http://stand-in/").expect("a constant URL");
+        let mut spec = HttpSpec::to(url.unwrap_or_else(placeholder));
         self.check_request(&mut spec, &mut problems);
         let backend = self.connect_to.as_deref();
         spec.connect_to = options::connect_to(backend, spec.ip, addresses, &mut problems);
@@ -209,13 +208,14 @@ impl HttpDraft {
         spec.ip = options::ip_family(self.ip.as_deref(), problems);
     }
 
-    /// User info in the URL is basic authentication; it moves there, so that URLs are no secrets.
+    /// Moves user info from the URL to Basic authentication, so that the URL contains no
+    /// credentials.
     fn check_credentials(&self, spec: &mut HttpSpec, problems: &mut Problems) {
-        let mut ways = Vec::new();
-        // A message of the API says "none" with an empty user and password.
-        let is_given = |basic: &&Secret| !matches!(basic.expose(), "" | ":");
-        if let Some(basic) = self.basic.as_ref().filter(is_given) {
-            ways.push("basic");
+        let mut sources = Vec::new();
+        // The API represents absent credentials as an empty user and password.
+        let is_set = |basic: &&Secret| !matches!(basic.expose(), "" | ":");
+        if let Some(basic) = self.basic.as_ref().filter(is_set) {
+            sources.push("basic");
             match basic.expose().split_once(':') {
                 Some((user, password)) if !basic.expose().chars().any(char::is_control) => {
                     spec.basic = Some(Basic {
@@ -232,10 +232,10 @@ impl HttpDraft {
         }
         spec.bearer = bearer(self.bearer.as_ref(), problems);
         if spec.bearer.is_some() {
-            ways.push("bearer");
+            sources.push("bearer");
         }
         if let Some(user_info) = take_user_info(&mut spec.url) {
-            ways.push("url");
+            sources.push("url");
             spec.basic.get_or_insert(user_info);
         }
         if spec
@@ -243,15 +243,15 @@ impl HttpDraft {
             .iter()
             .any(|header| header.name == "authorization")
         {
-            ways.push("header");
+            sources.push("header");
         }
         if self.oauth.has_token_url() {
-            ways.push("oauth_token_url");
+            sources.push("oauth_token_url");
         }
-        if let [_, second, ..] = ways[..] {
+        if let [_, second, ..] = sources[..] {
             let message = format!(
                 "credentials are specified more than once: {}",
-                ways.join(" and ")
+                sources.join(" and ")
             );
             problems.add(
                 second,

@@ -11,13 +11,13 @@ use crate::monitor::kind::options::joined;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
-/// Most assertions of one sort, and most headers.
+/// The maximum number of headers, and of assertions of one type.
 const LIST_MAX: usize = 32;
 
 pub(super) fn take_user_info(url: &mut Url) -> Option<Basic> {
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    let has = !url.username().is_empty() || url.password().is_some();
-    let basic = has.then(|| Basic {
+    let has_user_info = !url.username().is_empty() || url.password().is_some();
+    let basic = has_user_info.then(|| Basic {
         user: decoded(url.username()),
         password: decoded(url.password().unwrap_or_default()).into(),
     });
@@ -28,10 +28,10 @@ pub(super) fn take_user_info(url: &mut Url) -> Option<Basic> {
 }
 
 /// Validates the `header` key.
-pub(crate) fn request_headers(given: Option<&[String]>, problems: &mut Problems) -> Vec<Header> {
-    check_length("header", given, problems);
+pub(crate) fn request_headers(input: Option<&[String]>, problems: &mut Problems) -> Vec<Header> {
+    check_length("header", input, problems);
     let mut headers = Vec::new();
-    for text in given.unwrap_or_default() {
+    for text in input.unwrap_or_default() {
         match header(text) {
             Ok((name, value)) => {
                 if let Some(remedy) = set_by_the_check(&name) {
@@ -59,8 +59,8 @@ pub(crate) fn headers_field(name: &'static str, headers: &[Header]) -> Field {
 }
 
 /// Validates the `bearer` key. An empty token is absent.
-pub(crate) fn bearer(given: Option<&Secret>, problems: &mut Problems) -> Option<Secret> {
-    let token = given.filter(|token| !token.is_empty())?;
+pub(crate) fn bearer(input: Option<&Secret>, problems: &mut Problems) -> Option<Secret> {
+    let token = input.filter(|token| !token.is_empty())?;
     if !token.expose().bytes().all(|b| b.is_ascii_graphic()) {
         let remedy = "use printable ASCII characters without spaces";
         problems.add("bearer", "invalid token", remedy);
@@ -70,11 +70,11 @@ pub(crate) fn bearer(given: Option<&Secret>, problems: &mut Problems) -> Option<
 
 pub(super) fn patterns(
     field: &str,
-    given: Option<&[String]>,
+    input: Option<&[String]>,
     problems: &mut Problems,
 ) -> Vec<Pattern> {
     let mut patterns = Vec::new();
-    for text in texts(field, given, problems) {
+    for text in texts(field, input, problems) {
         match Pattern::parse(&text) {
             Ok(pattern) => patterns.push(pattern),
             Err(error) => problems.add(field, error.to_string(), ""),
@@ -83,10 +83,10 @@ pub(super) fn patterns(
     patterns
 }
 
-/// Splits `K: V`; the name in lower case.
+/// Splits `K: V` and lowercases the name.
 pub(super) fn header(text: &str) -> Result<(String, String), String> {
     let token = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c);
-    // What follows the colon may be a credential, so messages name only what precedes it.
+    // The value may be a credential, so errors quote only the name.
     let Some((name, value)) = text.split_once(':') else {
         return Err("the header has no `:` separator".to_owned());
     };
@@ -115,17 +115,17 @@ fn set_by_the_check(name: &str) -> Option<&'static str> {
     }
 }
 
-pub(super) fn texts(field: &str, given: Option<&[String]>, problems: &mut Problems) -> Vec<String> {
-    check_length(field, given, problems);
-    let given = given.unwrap_or_default();
-    if given.iter().any(String::is_empty) {
+pub(super) fn texts(field: &str, input: Option<&[String]>, problems: &mut Problems) -> Vec<String> {
+    check_length(field, input, problems);
+    let input = input.unwrap_or_default();
+    if input.iter().any(String::is_empty) {
         problems.add(field, "a value is empty", "remove it");
     }
-    given.to_vec()
+    input.to_vec()
 }
 
-pub(super) fn check_length(field: &str, given: Option<&[String]>, problems: &mut Problems) {
-    let length = given.map_or(0, <[String]>::len);
+pub(super) fn check_length(field: &str, input: Option<&[String]>, problems: &mut Problems) {
+    let length = input.map_or(0, <[String]>::len);
     if length > LIST_MAX {
         problems.add(
             field,

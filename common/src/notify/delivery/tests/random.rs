@@ -1,4 +1,4 @@
-//! Random receivers, random crashes: what must hold for every row and every channel.
+//! Checks the delivery invariants under random responses and crashes.
 
 use std::collections::BTreeSet;
 

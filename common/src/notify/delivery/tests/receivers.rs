@@ -1,4 +1,4 @@
-//! A channel with several receivers, of whom some refuse what others take.
+//! Tests channels in which only some recipients accept a notification.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Steps in the outbox: they wait, their owner is asked once, and what it answers is done.
+//! Tests how the outbox defers escalation steps and applies their owner's decision.
 
 use super::*;
 

@@ -1,31 +1,30 @@
-//! Where messages for a Discord webhook are posted to, and what Discord's answers mean.
+//! Normalizes Discord webhook URLs and interprets version-specific responses.
 //!
-//! Discord's client copies URLs without a version of the API. There Discord answers as version 6
-//! did, in which `retry_after` counts milliseconds; from version 8 on it counts seconds. So requests
-//! name a version, at the address that Discord documents, whichever host and version the URL has:
+//! URLs copied from the Discord client have no API version and behave as version 6, whose
+//! `retry_after` is in milliseconds. Since version 8 it is in seconds. Requests therefore always
+//! use the documented host and an explicit version:
 //!
-//! | as copied | posted to |
+//! | Configured URL | Request URL |
 //! |---|---|
 //! | `https://discord.com/api/webhooks/ID/TOKEN` | `https://discord.com/api/v10/webhooks/ID/TOKEN?wait=true` |
 //! | `https://canary.discordapp.com/api/v9/webhooks/ID/TOKEN/slack?thread_id=5` | `https://discord.com/api/v10/webhooks/ID/TOKEN?thread_id=5&wait=true` |
 //!
-//! A URL of another host is a proxy's, or a service's that speaks the same. It may have no other
-//! path than the given one, so that is kept, and `retry_after` is read by the version in it.
+//! Any other host is a proxy or a compatible service that may support only the configured path.
+//! That path is kept, and its version determines the unit of `retry_after`.
 
 use std::time::Duration;
 
 use url::Url;
 
-/// The version of the API that the messages are written for.
+/// The API version that the payloads target.
 const VERSION: u32 = 10;
-/// The first version that counts the time to wait in seconds.
+/// The first API version with `retry_after` in seconds.
 const SECONDS_SINCE: u32 = 8;
-/// The host that Discord documents. Its other ones serve versions of the client in testing, or have
-/// a limit of their own.
+/// The documented host. The others serve test builds of the client or have separate limits.
 const HOST: &str = "discord.com";
-/// What Discord's hosts end with.
+/// Discord's domains.
 pub(super) const HOSTS: [&str; 2] = [HOST, "discordapp.com"];
-/// What people copy with a webhook's URL: the forms that take what Slack and GitHub send.
+/// Path suffixes of the Slack-compatible and GitHub-compatible endpoints, which are removed.
 const OTHER_FORMS: [&str; 2] = ["slack", "github"];
 
 /// Error codes after which no request to the same URL can ever succeed.
@@ -35,7 +34,7 @@ const GONE: [i64; 3] = [
     50027, // invalid webhook token
 ];
 
-/// A webhook as requests reach it.
+/// A normalized webhook URL and its API version.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::notify) struct Endpoint {
     /// The URL to post to; a secret.
@@ -43,7 +42,7 @@ pub(in crate::notify) struct Endpoint {
     version: u32,
 }
 
-/// The parts of a webhook's path that matter.
+/// A parsed webhook path.
 struct Path<'a> {
     /// Everything before the version.
     prefix: Vec<&'a str>,
@@ -53,9 +52,8 @@ struct Path<'a> {
 }
 
 impl Endpoint {
-    /// Where the webhook of this URL takes messages. Discord is asked to answer when it has saved
-    /// the message, unless the URL says something about that itself: otherwise it also confirms
-    /// what it then drops.
+    /// Normalizes a webhook URL. Adds `wait=true` unless `wait` is set, because Discord otherwise
+    /// also reports success for messages that it drops.
     pub(super) fn of(text: &str) -> Self {
         let unversioned = |url: &str| Self {
             url: url.to_owned(),
@@ -93,12 +91,12 @@ impl Endpoint {
         }
     }
 
-    /// Whether a URL is a webhook of Discord's own hosts.
+    /// Whether a URL is a webhook on a Discord host.
     pub(in crate::notify) fn is_discords(text: &str) -> bool {
         Url::parse(text).is_ok_and(|url| is_discord(&url) && Path::of(url.path()).is_some())
     }
 
-    /// How long the `retry_after` in the body of an answer asks to wait; `None` for what is no time.
+    /// Converts the `retry_after` of a response body. Returns `None` if it is not a valid duration.
     pub(super) fn retry_after(&self, value: f64) -> Option<Duration> {
         let seconds = match self.version {
             SECONDS_SINCE.. => value,
@@ -109,7 +107,7 @@ impl Endpoint {
 }
 
 impl<'a> Path<'a> {
-    /// The last two parts behind `webhooks`, and what may follow them.
+    /// Parses a path that ends in `webhooks/ID/TOKEN`, with an optional compatibility suffix.
     fn of(path: &'a str) -> Option<Self> {
         let mut parts: Vec<&str> = path.trim_end_matches('/').split('/').collect();
         if parts.last().is_some_and(|last| OTHER_FORMS.contains(last)) {
@@ -133,7 +131,7 @@ impl<'a> Path<'a> {
     }
 }
 
-/// Whether a URL leads to Discord's own hosts.
+/// Whether the URL's host belongs to Discord.
 pub(super) fn is_discord(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_end_matches('.');
     HOSTS.iter().any(|domain| {
@@ -142,7 +140,7 @@ pub(super) fn is_discord(url: &Url) -> bool {
     })
 }
 
-/// Whether an error code says that the webhook will never take a message again.
+/// Whether an error code means that the webhook is permanently unusable.
 pub(super) fn is_gone(code: i64) -> bool {
     GONE.contains(&code)
 }

@@ -1,4 +1,4 @@
-//! What an agent is asked for: checks out of turn, and its vote summary.
+//! Requests for on-demand checks and vote summaries.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What an agent holds: snapshots, deltas, and what is rejected.
+//! Snapshots, deltas and rejected monitors.
 
 use super::*;
 

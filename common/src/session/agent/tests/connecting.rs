@@ -1,4 +1,4 @@
-//! How an agent connects, and when it leaves.
+//! Reconnection backoff and connection timeouts.
 
 use super::*;
 

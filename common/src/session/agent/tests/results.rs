@@ -1,4 +1,4 @@
-//! Results on their way: batches, credits, backfill, gaps.
+//! Result delivery: batches, credits, backfill and gaps.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! `vigilmon agent token add`
+//! `vigilmon agent token add`: creates an agent or join token, and prints how to use it.
 
 use clap::Args;
 use serde_json::json;

@@ -1,4 +1,5 @@
-//! `vigilmon channel deliveries …`
+//! `vigilmon channel deliveries`: lists pending notifications and delivery attempts, and resends
+//! notifications.
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -25,7 +26,7 @@ pub(crate) struct DeliveriesArgs {
     resend: Option<String>,
 }
 
-/// Does it; the exit code.
+/// Runs the command and returns the exit code.
 pub(crate) async fn run(
     args: &DeliveriesArgs,
     client: &Client,
@@ -34,7 +35,7 @@ pub(crate) async fn run(
     if let Some(delivery) = &args.resend {
         return resend(&args.name, delivery, client, format).await;
     }
-    let (all, is_cut) = read(&args.name, args.limit as usize, client).await?;
+    let (all, is_truncated) = read(&args.name, args.limit as usize, client).await?;
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &all.iter().map(to_json).collect::<Value>());
@@ -44,16 +45,16 @@ pub(crate) async fn run(
             all.iter().flat_map(rows).collect(),
         ),
     }
-    if is_cut {
+    if is_truncated {
         let attempts = counted(args.limit, "attempt");
-        let waits = all.iter().any(|one| one.next_attempt_time.is_some());
-        let beside = if waits {
+        let has_pending = all.iter().any(|one| one.next_attempt_time.is_some());
+        let prefix = if has_pending {
             "pending notifications and "
         } else {
             ""
         };
         output::note(&format!(
-            "showing {beside}the last {attempts}; use --limit to show more"
+            "showing {prefix}the last {attempts}; use --limit to show more"
         ));
     }
     Ok(exit::DONE)
@@ -70,43 +71,44 @@ async fn resend(
         r#ref: name.to_owned(),
         delivery: delivery.to_owned(),
     };
-    let answer = client
+    let response = client
         .channels()
         .resend_delivery(request)
         .await?
         .into_inner();
-    if !answer.delivered {
+    if !response.delivered {
         let message = format!(
             "resent as {}, but not delivered yet: {}",
-            answer.id, answer.detail
+            response.id, response.detail
         );
         let hint = format!("run `vigilmon channel deliveries {name}` to check its status");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
     let value = json!({
         "delivered": true,
-        "detail": answer.detail,
-        "key": answer.key,
-        "id": answer.id,
+        "detail": response.detail,
+        "key": response.key,
+        "id": response.id,
     });
-    let line = format!("resent as {}: {}", answer.id, answer.detail);
+    let line = format!("resent as {}: {}", response.id, response.detail);
     Ok(done(format, &line, &value))
 }
 
-/// What waits, then what was tried, newest first; and whether more was tried than that.
+/// Fetches the pending notifications, then the attempts, newest first. Also returns whether more
+/// attempts exist.
 async fn read(
     name: &str,
     limit: usize,
     client: &Client,
 ) -> Result<(Vec<v1::Delivery>, bool), Failure> {
     let mut all = Vec::new();
-    let mut tried = Vec::new();
+    let mut attempts = Vec::new();
     let mut page_token = String::new();
     loop {
         let request = v1::ListDeliveriesRequest {
             project: client.project.clone(),
             r#ref: name.to_owned(),
-            page_size: i32::try_from(limit - tried.len()).unwrap_or(i32::MAX),
+            page_size: i32::try_from(limit - attempts.len()).unwrap_or(i32::MAX),
             page_token,
         };
         let page = client
@@ -115,10 +117,10 @@ async fn read(
             .await?
             .into_inner();
         all.extend(page.waiting);
-        tried.extend(page.deliveries);
+        attempts.extend(page.deliveries);
         page_token = page.next_page_token;
-        if page_token.is_empty() || tried.len() >= limit {
-            all.extend(tried);
+        if page_token.is_empty() || attempts.len() >= limit {
+            all.extend(attempts);
             return Ok((all, !page_token.is_empty()));
         }
     }
@@ -131,23 +133,23 @@ fn result(delivery: &v1::Delivery) -> String {
     }
 }
 
-/// A row for the delivery, and one for each receiver to be named.
+/// A row for the delivery, followed by rows for individual recipients.
 fn rows(delivery: &v1::Delivery) -> Vec<[String; 5]> {
-    let below = |who: String, result: &str, detail: &str| {
+    let below = |recipient: String, result: &str, detail: &str| {
         let empty = String::new;
-        [empty(), empty(), who, result.to_owned(), detail.to_owned()]
+        [empty(), empty(), recipient, result.to_owned(), detail.to_owned()]
     };
     let mut rows = vec![row(delivery)];
     if !delivery.receiver.is_empty() && delivery.refusals.is_empty() {
         rows.push(below(format!("to {}", delivery.receiver), "", ""));
     }
-    rows.extend(delivery.refusals.iter().map(|refusal| {
-        let result = if refusal.r#final {
+    rows.extend(delivery.refusals.iter().map(|rejection| {
+        let result = if rejection.r#final {
             "rejected"
         } else {
             "deferred"
         };
-        below(refusal.receiver.clone(), result, &refusal.detail)
+        below(rejection.receiver.clone(), result, &rejection.detail)
     }));
     rows
 }
@@ -166,13 +168,13 @@ fn row(delivery: &v1::Delivery) -> [String; 5] {
                 format::time_text(Some(next))
             )
         }
-        // What the last attempt met stands in its own row.
+        // The result of the last attempt has its own row.
         Some(next) => format!("next attempt at {}", format::time_text(Some(next))),
         None => match (delivery.refusals.len(), delivery.result()) {
             (0, _) => delivery.detail.clone(),
-            // Who and why stands below.
-            (refused, v1::DeliveryResult::Sent) => {
-                format!("accepted for all but {}", counted(refused, "recipient"))
+            // The following rows list the recipients and reasons.
+            (rejected, v1::DeliveryResult::Sent) => {
+                format!("accepted for all but {}", counted(rejected, "recipient"))
             }
             (_, _) => "not accepted for any recipient".to_owned(),
         },
@@ -209,10 +211,10 @@ fn to_json(delivery: &v1::Delivery) -> Value {
     })
 }
 
-fn refusal_to_json(refusal: &v1::DeliveryRefusal) -> Value {
+fn refusal_to_json(rejection: &v1::DeliveryRefusal) -> Value {
     json!({
-        "receiver": refusal.receiver,
-        "detail": refusal.detail,
-        "final": refusal.r#final,
+        "receiver": rejection.receiver,
+        "detail": rejection.detail,
+        "final": rejection.r#final,
     })
 }

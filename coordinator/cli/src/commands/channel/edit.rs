@@ -52,11 +52,11 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     };
     let parsed = args.flags.read(channel, EmptyText::Clears);
     let get = async || Ok((get(client, &before.id).await?, Vec::new()));
-    let update = async |(stored, _): WithWarnings, given: v1::Channel, paths: Vec<String>| {
+    let update = async |(stored, _): WithWarnings, changes: v1::Channel, paths: Vec<String>| {
         let mut mask = vec!["name".to_owned()];
         let is_common = |path: &&String| ["fallback", "time_zone"].contains(&path.as_str());
         mask.extend(paths.iter().filter(is_common).cloned());
-        let kind = given.kind.map(|it| merge(stored.kind.clone(), it, &paths));
+        let kind = changes.kind.map(|it| merge(stored.kind.clone(), it, &paths));
         let mut warnings = Vec::new();
         if let Some(kind) = &kind {
             // In a mask, `service` selects the settings of any type.
@@ -70,7 +70,7 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
                 name: args.rename.clone().unwrap_or(stored.name),
                 etag: stored.etag,
                 kind,
-                ..given
+                ..changes
             }),
             update_mask: Some(prost_types::FieldMask { paths: mask }),
         };
@@ -95,33 +95,33 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     Ok(exit::DONE)
 }
 
-/// The stored settings with those that were given. A different type replaces them all.
-fn merge(stored: Option<Kind>, given: Kind, paths: &[String]) -> Kind {
-    match (stored, given) {
-        (Some(Kind::Service(mut stored)), Kind::Service(given)) if stored.name == given.name => {
+/// Merges the changes into the stored settings. A different type replaces them all.
+fn merge(stored: Option<Kind>, changes: Kind, paths: &[String]) -> Kind {
+    match (stored, changes) {
+        (Some(Kind::Service(mut stored)), Kind::Service(changes)) if stored.name == changes.name => {
             // `--telegram TOKEN:CHAT` sets both. The token itself contains one colon.
-            let token = given.settings.get("token");
-            if given.name == TELEGRAM.name && token.is_some_and(|it| it.matches(':').count() > 1) {
+            let token = changes.settings.get("token");
+            if changes.name == TELEGRAM.name && token.is_some_and(|it| it.matches(':').count() > 1) {
                 stored.settings.remove("chat");
             }
-            stored.settings.extend(given.settings);
+            stored.settings.extend(changes.settings);
             stored.settings.retain(|_, value| !value.is_empty());
             Kind::Service(stored)
         }
-        (Some(Kind::Webhook(mut stored)), Kind::Webhook(given)) => {
+        (Some(Kind::Webhook(mut stored)), Kind::Webhook(changes)) => {
             for path in paths {
                 match path.as_str() {
-                    "webhook.url" => stored.url.clone_from(&given.url),
-                    "webhook.secret" => stored.secret.clone_from(&given.secret),
-                    "webhook.template" => stored.template.clone_from(&given.template),
-                    "webhook.headers" => stored.headers.clone_from(&given.headers),
+                    "webhook.url" => stored.url.clone_from(&changes.url),
+                    "webhook.secret" => stored.secret.clone_from(&changes.secret),
+                    "webhook.template" => stored.template.clone_from(&changes.template),
+                    "webhook.headers" => stored.headers.clone_from(&changes.headers),
                     _ => {}
                 }
             }
             Kind::Webhook(stored)
         }
         // The other types have a single setting.
-        (_, given) => given,
+        (_, changes) => changes,
     }
 }
 

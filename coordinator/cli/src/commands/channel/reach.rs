@@ -1,5 +1,4 @@
-//! Who reaches a channel: routes, by what they lead to at once and by their steps, monitors that
-//! name it, and channels whose fallback it is.
+//! Describes which routes, escalation steps, monitors and fallbacks use a channel.
 
 use vigilmon_proto::v1;
 
@@ -7,7 +6,7 @@ use crate::client::Client;
 use crate::failure::Failure;
 use crate::format;
 
-/// Who reaches a channel, in one sentence; or what happens as nobody does.
+/// One sentence that lists the channel's uses, or explains the effect of having none.
 pub(super) async fn of(channel: &v1::Channel, client: &Client) -> Result<String, Failure> {
     let routes = super::super::route::all(client).await?;
     let monitors = super::super::monitor::all(client).await?;
@@ -22,46 +21,46 @@ fn sentence(
     channels: &[v1::Channel],
 ) -> String {
     let is_it = |reference: &String| *reference == channel.name || *reference == channel.id;
-    let leads: Vec<String> = routes
+    let route_names: Vec<String> = routes
         .iter()
         .filter_map(|route| by_route(route, is_it))
         .collect();
-    let named: Vec<&str> = monitors
+    let monitor_names: Vec<&str> = monitors
         .iter()
         .filter(|one| one.spec.iter().any(|spec| spec.notify.iter().any(is_it)))
         .map(|one| one.name.as_str())
         .collect();
-    let failing: Vec<&str> = channels
+    let fallback_for: Vec<&str> = channels
         .iter()
         .filter(|one| is_it(&one.fallback))
         .map(|one| one.name.as_str())
         .collect();
-    let mut said = Vec::new();
+    let mut clauses = Vec::new();
     if routes.is_empty() {
-        said.push(format!(
+        clauses.push(format!(
             "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
              own --notify list",
             channel.name
         ));
     }
-    if !leads.is_empty() {
-        said.push(used_by("route", &leads.join(", "), leads.len()));
+    if !route_names.is_empty() {
+        clauses.push(used_by("route", &route_names.join(", "), route_names.len()));
     }
-    if !named.is_empty() {
-        said.push(used_by("monitor", &named.join(", "), named.len()));
+    if !monitor_names.is_empty() {
+        clauses.push(used_by("monitor", &monitor_names.join(", "), monitor_names.len()));
     }
-    if !failing.is_empty() {
-        said.push(format!("fallback for {}", failing.join(", ")));
+    if !fallback_for.is_empty() {
+        clauses.push(format!("fallback for {}", fallback_for.join(", ")));
     }
-    if !routes.is_empty() && leads.is_empty() && named.is_empty() {
-        let other = if failing.is_empty() { "" } else { "other " };
-        said.push(format!(
+    if !routes.is_empty() && route_names.is_empty() && monitor_names.is_empty() {
+        let other = if fallback_for.is_empty() { "" } else { "other " };
+        clauses.push(format!(
             "no route uses {0}, so it receives no {other}notifications until you add it to a route \
              (`vigilmon route add NAME --to {0}`) or a monitor (`--notify {0}`)",
             channel.name
         ));
     }
-    said.join("; ")
+    clauses.join("; ")
 }
 
 /// `used by route day`, or `used by routes day, night`.
@@ -70,7 +69,7 @@ fn used_by(noun: &str, names: &str, count: usize) -> String {
     format!("used by {noun}{plural} {names}")
 }
 
-/// A route as it leads to the channel: `night`, or `night (after 5m)` for a step of it.
+/// Describes a route that uses the channel: `night`, or `night (after 5m)` for an escalation step.
 fn by_route(route: &v1::Route, is_it: impl Fn(&String) -> bool) -> Option<String> {
     if route.to.iter().any(&is_it) {
         return Some(route.name.clone());
@@ -112,8 +111,8 @@ mod tests {
     #[test]
     fn routes_reach_a_channel_at_once_or_by_a_step() {
         let routes = [route("day", "ops", "boss"), route("night", "boss", "ops")];
-        let said = sentence(&channel("ops", ""), &routes, &[], &[]);
-        assert_eq!(said, "used by routes day, night (after 5m)");
+        let clauses = sentence(&channel("ops", ""), &routes, &[], &[]);
+        assert_eq!(clauses, "used by routes day, night (after 5m)");
     }
 
     #[test]
@@ -133,27 +132,27 @@ mod tests {
             sentence(&ops, &routes, &[monitor], &all),
             "used by monitor api; fallback for mail"
         );
-        let said = sentence(&ops, &routes, &[], &all);
+        let clauses = sentence(&ops, &routes, &[], &all);
         assert!(
-            said.starts_with(
+            clauses.starts_with(
                 "fallback for mail; no route uses ops, so it receives no other notifications until"
             ),
-            "{said}"
+            "{clauses}"
         );
     }
 
     #[test]
     fn a_channel_that_nobody_reaches_says_what_happens_then() {
         let ops = channel("ops", "");
-        let said = sentence(&ops, &[route("day", "mail", "boss")], &[], &[]);
+        let clauses = sentence(&ops, &[route("day", "mail", "boss")], &[], &[]);
         assert!(
-            said.starts_with("no route uses ops, so it receives no notifications until you add"),
-            "{said}"
+            clauses.starts_with("no route uses ops, so it receives no notifications until you add"),
+            "{clauses}"
         );
-        let said = sentence(&ops, &[], &[], &[]);
+        let clauses = sentence(&ops, &[], &[], &[]);
         assert!(
-            said.starts_with("no routes exist yet, so ops is notified"),
-            "{said}"
+            clauses.starts_with("no routes exist yet, so ops is notified"),
+            "{clauses}"
         );
     }
 }

@@ -1,8 +1,8 @@
-//! The last pings as a line of marks, one for each, the newest last.
+//! Renders recent pings as a line of symbols, newest last.
 
 use vigilmon_proto::v1;
 
-/// A mark, its word in the legend, and the mark where only ASCII can be shown.
+/// Each ping type with its Unicode symbol and its ASCII fallback.
 const LEGEND: [(Kind, char, char); 5] = [
     (Kind::Success, '●', 'o'),
     (Kind::Start, '▶', '>'),
@@ -11,7 +11,7 @@ const LEGEND: [(Kind, char, char); 5] = [
     (Kind::NeverFinished, '!', '!'),
 ];
 
-/// What a ping means at a glance.
+/// The display category of a ping.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Kind {
     Success,
@@ -48,24 +48,24 @@ impl Kind {
     }
 }
 
-/// The marks of the newest pings that have room in `width` columns, and what they mean. The pings
-/// come newest first.
+/// Returns the symbols of the newest `width` pings, and their legend. `pings` must be sorted newest
+/// first.
 pub(super) fn line(pings: &[v1::Ping], width: usize, is_ascii: bool) -> (String, String) {
     let shown = &pings[..pings.len().min(width)];
     let marks = shown.iter().rev().map(|ping| Kind::of(ping).mark(is_ascii));
-    let known = LEGEND
+    let legend = LEGEND
         .iter()
         .map(|(kind, ..)| *kind)
         .filter(|kind| shown.iter().any(|ping| Kind::of(ping) == *kind))
         .map(|kind| format!("{} {}", kind.mark(is_ascii), kind.word()));
-    (marks.collect(), known.collect::<Vec<_>>().join("  "))
+    (marks.collect(), legend.collect::<Vec<_>>().join("  "))
 }
 
-/// Whether the locale says that only ASCII can be shown; `value` looks up variables.
+/// Whether the locale lacks UTF-8 support. `value` looks up environment variables.
 pub(super) fn is_ascii(value: impl Fn(&str) -> Option<String>) -> bool {
     let names = ["LC_ALL", "LC_CTYPE", "LANG"];
-    let said = names.iter().filter_map(|name| value(name));
-    match said.into_iter().find(|text| !text.is_empty()) {
+    let locales = names.iter().filter_map(|name| value(name));
+    match locales.into_iter().find(|text| !text.is_empty()) {
         None => false,
         Some(locale) => {
             let locale = locale.to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! `vigilmon heartbeat pings` and `body`: what a job said.
+//! `vigilmon heartbeat pings` and `body`: print stored pings and their request bodies.
 
 use std::io::IsTerminal;
 
@@ -39,8 +39,8 @@ pub(super) async fn last(client: &Client, name: &str) -> Result<Vec<v1::Ping>, F
         r#ref: name.to_owned(),
         page_size: 0,
     };
-    let answer = client.heartbeats().list_pings(request).await?;
-    Ok(answer.into_inner().pings)
+    let response = client.heartbeats().list_pings(request).await?;
+    Ok(response.into_inner().pings)
 }
 
 /// A ping as a row of a table.
@@ -89,16 +89,16 @@ pub(super) fn to_json(ping: &v1::Ping) -> Value {
     })
 }
 
-/// What a job said with a ping, in one line; `None` where it cannot be had: what else is known of the
-/// heartbeat is not lost for that.
+/// A one-line message from a ping's body. Returns `None` on errors, so that the heartbeat can still
+/// be shown.
 pub(super) async fn message(client: &Client, name: &str, number: u64) -> Option<String> {
     let request = v1::GetPingBodyRequest {
         project: client.project.clone(),
         r#ref: name.to_owned(),
         number,
     };
-    let answer = client.heartbeats().get_ping_body(request).await.ok()?;
-    first_line(&answer.into_inner().data)
+    let response = client.heartbeats().get_ping_body(request).await.ok()?;
+    first_line(&response.into_inner().data)
 }
 
 /// The message of a report, or the first line of any other text.
@@ -113,25 +113,25 @@ fn first_line(data: &[u8]) -> Option<String> {
     Some(harmless(line))
 }
 
-/// Prints what came with a ping, as it came.
+/// Prints the request body of a ping.
 pub(super) async fn body(args: &BodyArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    // Whose name is wrong shall hear that, and not that there is no such ping.
+    // Report an unknown heartbeat as such, not as a missing ping.
     let heartbeat = client.heartbeat(&args.name).await?;
     let request = v1::GetPingBodyRequest {
         project: client.project.clone(),
         r#ref: heartbeat.name,
         number: args.number,
     };
-    let answer = client.heartbeats().get_ping_body(request).await;
-    let data = match answer {
-        Ok(answer) => answer.into_inner().data,
+    let response = client.heartbeats().get_ping_body(request).await;
+    let data = match response {
+        Ok(response) => response.into_inner().data,
         Err(status) => return Err(status.into()),
     };
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &body_json(args.number, &data));
         }
-        // What a job printed may hold what a terminal takes for commands.
+        // Job output can contain terminal escape sequences.
         Format::Table if std::io::stdout().is_terminal() => {
             output::lines(&[harmless(&String::from_utf8_lossy(&data))]);
         }
@@ -140,7 +140,7 @@ pub(super) async fn body(args: &BodyArgs, client: &Client, format: Format) -> Re
     Ok(exit::DONE)
 }
 
-/// What came with a ping, as JSON: where it is no text, its bytes stand beside what can be read.
+/// A ping body as JSON. Invalid UTF-8 is also included as base64.
 fn body_json(number: u64, data: &[u8]) -> Value {
     let text = String::from_utf8_lossy(data);
     let is_exact = text.as_bytes() == data;
@@ -148,7 +148,7 @@ fn body_json(number: u64, data: &[u8]) -> Value {
     json!({ "number": number, "body": text, "data_base64": bytes })
 }
 
-/// The text without control characters but for line breaks and tabs.
+/// Replaces all control characters except newlines and tabs.
 fn harmless(text: &str) -> String {
     let shown = |c: char| {
         if c.is_control() && c != '\n' && c != '\t' {

@@ -1,4 +1,4 @@
-//! A heartbeat, for people and for scripts.
+//! Formats heartbeats as text, table rows and JSON.
 
 use std::time::Duration;
 
@@ -20,9 +20,9 @@ use crate::failure::{Failure, exit};
 use crate::format::{self, INDENT, field};
 use crate::output::{self, Format};
 
-/// Pings that are listed one by one.
+/// The number of recent pings in the table.
 const PINGS_LISTED: usize = 10;
-/// Times that a cron expression says next.
+/// The number of upcoming cron occurrences to show.
 const NEXT_SHOWN: usize = 3;
 
 /// Prints one heartbeat.
@@ -30,7 +30,7 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
     let heartbeat = client.heartbeat(name).await?;
     let url = urls::seen(client, &heartbeat.id).await?;
     let pings = pings::last(client, &heartbeat.id).await?;
-    let said = match pings.first() {
+    let message = match pings.first() {
         Some(newest) if newest.body_kept > 0 => {
             pings::message(client, &heartbeat.id, newest.number).await
         }
@@ -43,18 +43,18 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
             value["ping_url"] = match &url {
                 Seen::Url(url) => json!(url.url),
                 Seen::Hidden => Value::Null,
-                Seen::Unreadable(why) => {
-                    output::note(&unreadable(why));
+                Seen::Unreadable(failure) => {
+                    output::note(&unreadable(failure));
                     Value::Null
                 }
             };
             let last = pings.iter().take(PINGS_LISTED);
             value["last_pings"] = last.map(pings::to_json).collect();
-            value["last_message"] = json!(said);
+            value["last_message"] = json!(message);
             output::data(format, &value);
         }
         Format::Table => {
-            output::lines(&lines(&heartbeat, &url, said.as_deref(), format::now()));
+            output::lines(&lines(&heartbeat, &url, message.as_deref(), format::now()));
             output::lines(&silences.lines());
             output::lines(&marked(&pings));
             if !pings.is_empty() {
@@ -66,7 +66,7 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
     Ok(exit::DONE)
 }
 
-/// A heartbeat as JSON: the row of lists too.
+/// A heartbeat as JSON, for both `show` and `list`.
 pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
     let spec = heartbeat.spec.clone().unwrap_or_default();
     let state = heartbeat.state.clone().unwrap_or_default();
@@ -125,7 +125,7 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
     value
 }
 
-/// When pings are expected, as webhooks say it.
+/// The schedule's JSON fields.
 fn schedule_json(spec: &v1::HeartbeatSpec) -> Map<String, Value> {
     let fields = match &spec.schedule {
         Some(Schedule::Every(every)) => {
@@ -170,13 +170,13 @@ fn due(state: &v1::HeartbeatState, now: Time) -> String {
     }
 }
 
-/// Whether a time that is over is held against the job: a run that may take as long, or a short
-/// restart of ours, excuses it.
+/// Whether a past due time counts as overdue. It does not while a run is within its limit, or after
+/// a short coordinator restart.
 fn is_overdue(state: &v1::HeartbeatState) -> bool {
     state.status() != v1::HeartbeatStatus::Up
 }
 
-/// What is expected: `every 25h, grace 0s`.
+/// The schedule and grace period: `every 25h, grace 0s`.
 pub(super) fn expected(spec: &v1::HeartbeatSpec) -> String {
     let grace = duration::format(span(spec.grace.as_ref()));
     format!("{}, grace {grace}", schedule(spec))
@@ -194,7 +194,7 @@ fn status(state: &v1::HeartbeatState) -> String {
     format::word(state.status().as_str_name(), "HEARTBEAT_STATUS_")
 }
 
-fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -> Vec<String> {
+fn lines(heartbeat: &v1::Heartbeat, url: &Seen, message: Option<&str>, now: Time) -> Vec<String> {
     let spec = heartbeat.spec.clone().unwrap_or_default();
     let state = heartbeat.state.clone().unwrap_or_default();
     let mut lines = vec![
@@ -212,14 +212,14 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
         "Status",
         &format!("{} since {since} UTC", status(&state)),
     ));
-    // What is running has a line of its own.
+    // Runs in progress are listed separately.
     let is_running = state.status() == v1::HeartbeatStatus::Up && !state.runs.is_empty();
-    let says_more = !is_running || state.unobserved_due_time.is_some();
-    if !state.reason.is_empty() && says_more {
+    let shows_reason = !is_running || state.unobserved_due_time.is_some();
+    if !state.reason.is_empty() && shows_reason {
         lines.extend(words("", &state.reason));
     }
     lines.extend(next(&spec, &state, now));
-    lines.extend(heard(&state, said, now));
+    lines.extend(heard(&state, message, now));
     lines.extend(uptime::recent_lines(&heartbeat.uptime));
     lines.push(field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
@@ -252,7 +252,7 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, said: Option<&str>, now: Time) -
     lines
 }
 
-/// Where the job pings, or why that is not shown.
+/// The ping URL, or why it is unavailable.
 fn ping_url(url: &Seen) -> Vec<String> {
     match url {
         Seen::Url(url) => {
@@ -265,16 +265,15 @@ fn ping_url(url: &Seen) -> Vec<String> {
             "Ping URL",
             "hidden (requires the editor or admin role)",
         )],
-        Seen::Unreadable(why) => words("Ping URL", &unreadable(why)),
+        Seen::Unreadable(failure) => words("Ping URL", &unreadable(failure)),
     }
 }
 
-fn unreadable(why: &Failure) -> String {
-    format!("{}; {}", why.messages.join("; "), why.hint)
+fn unreadable(failure: &Failure) -> String {
+    format!("{}; {}", failure.messages.join("; "), failure.hint)
 }
 
-/// When the next pings are expected, as far as that is known: of a period only the first is, and
-/// before the first ping none.
+/// The next expected ping times. An interval schedule has only one, and none before the first ping.
 fn coming(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<Time> {
     let due = format::time(state.due_time.as_ref());
     let Some(cron) = cron(spec) else {
@@ -295,8 +294,8 @@ fn cron(spec: &v1::HeartbeatSpec) -> Option<Cron> {
     }
 }
 
-/// When the next ping is expected, and of a cron expression the times after it: also before the first
-/// ping, so that an expression that means something else is seen.
+/// The lines for the next pings. Cron times are shown even before the first ping, to reveal a wrong
+/// expression.
 fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<String> {
     let times = coming(spec, state, now);
     let Some(first) = times.first().copied() else {
@@ -331,7 +330,7 @@ fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<
     lines
 }
 
-/// The next times of a cron expression that was just saved, to be looked at.
+/// The next occurrences of a newly saved cron schedule, for the user to verify.
 pub(super) fn upcoming(heartbeat: &v1::Heartbeat) -> Vec<String> {
     let spec = heartbeat.spec.clone().unwrap_or_default();
     let Some(cron) = cron(&spec) else {
@@ -342,7 +341,7 @@ pub(super) fn upcoming(heartbeat: &v1::Heartbeat) -> Vec<String> {
     let zone = cron.time_zone();
     let times = coming(&spec, &state, now).into_iter().enumerate();
     times
-        .map(|(place, time)| match place {
+        .map(|(index, time)| match index {
             0 => format!("next ping: {} {zone}", local(time, zone)),
             _ => format!("           {}", local(time, zone)),
         })
@@ -359,8 +358,8 @@ fn local(time: Time, zone: &str) -> String {
     )
 }
 
-/// What was heard of the job.
-fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<String> {
+/// The lines for the last ping, the last success and the runs.
+fn heard(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<String> {
     let mut lines = Vec::new();
     let last = match &state.last_ping_time {
         Some(at) => {
@@ -374,7 +373,7 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
         None => "never".to_owned(),
     };
     lines.push(field("Last ping", &last));
-    lines.extend(said.map(|said| field("", &output::cut(said, format::COLUMNS - INDENT))));
+    lines.extend(message.map(|message| field("", &output::cut(message, format::COLUMNS - INDENT))));
     if let Some(success) = &state.last_success_time
         && state.last_success_time != state.last_ping_time
     {
@@ -413,7 +412,7 @@ fn heard(state: &v1::HeartbeatState, said: Option<&str>, now: Time) -> Vec<Strin
     lines
 }
 
-/// The line of marks and its legend.
+/// The line of ping symbols and its legend.
 fn marked(pings: &[v1::Ping]) -> Vec<String> {
     let is_ascii = marks::is_ascii(|name| std::env::var(name).ok());
     let width = output::width().saturating_sub(INDENT).max(1);
@@ -432,7 +431,7 @@ fn words(label: &str, text: &str) -> Vec<String> {
     format::filled(label, text.split_whitespace().map(str::to_owned), " ")
 }
 
-/// How long ago a time was, as roughly as its age allows.
+/// The rounded time since `at`, or `never`.
 fn age(at: Option<&prost_types::Timestamp>, now: Time) -> String {
     match format::time(at) {
         None => "never".to_owned(),
@@ -440,7 +439,7 @@ fn age(at: Option<&prost_types::Timestamp>, now: Time) -> String {
     }
 }
 
-/// A span no finer than its length asks for: `3d`, `2h10m`, `12m5s`.
+/// Rounds down, more coarsely for longer durations: `3d`, `2h10m`, `12m5s`.
 fn rough(span: Duration) -> Duration {
     let seconds = span.as_secs();
     let step = match seconds {
@@ -451,7 +450,7 @@ fn rough(span: Duration) -> Duration {
     Duration::from_secs(seconds - seconds % step).max(span.min(Duration::from_secs(1)))
 }
 
-/// A span of the wire; absent ones are zero.
+/// Converts a protobuf duration, defaulting to zero.
 fn span(of: Option<&prost_types::Duration>) -> Duration {
     format::span(of).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! `vigilmon heartbeat show NAME --snippets`: how a job pings it.
+//! `vigilmon heartbeat show NAME --snippets`: prints example code that pings a heartbeat.
 
 use serde_json::{Value, json};
 use vigilmon_common::heartbeat::HeartbeatSpec;
@@ -13,7 +13,7 @@ use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 
-/// Prints all snippets, or that of one tool alone, which then is a file.
+/// Prints all snippets, or one tool's snippet without a heading so that it can be saved as a file.
 pub(super) async fn run(
     name: &str,
     tool: &str,
@@ -28,7 +28,7 @@ pub(super) async fn run(
             let hint = "use a token with the editor or admin role";
             return Err(Failure::new(exit::DENIED, message, hint));
         }
-        Seen::Unreadable(why) => return Err(why),
+        Seen::Unreadable(failure) => return Err(failure),
     };
     let mut all = snippets::all(&url.url, &spec(&heartbeat)?);
     if !tool.is_empty() {
@@ -47,7 +47,8 @@ pub(super) async fn run(
     Ok(exit::DONE)
 }
 
-/// What the coordinator has checked already; who is told is no matter of a job's.
+/// Converts the stored spec to its domain type. Channels are dropped, because snippets do not need
+/// them.
 fn spec(heartbeat: &v1::Heartbeat) -> Result<HeartbeatSpec, Failure> {
     let mut spec = heartbeat.spec.clone().unwrap_or_default();
     spec.notify.clear();

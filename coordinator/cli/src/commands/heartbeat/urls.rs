@@ -1,4 +1,4 @@
-//! Ping URLs: another one for a heartbeat, and the key of those by slug.
+//! Fetches and rotates ping URLs and the project's ping key.
 
 use serde_json::json;
 use tonic::Code;
@@ -12,17 +12,16 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// What is known of a heartbeat's ping URL.
+/// The result of fetching a ping URL.
 pub(super) enum Seen {
-    /// The URL.
     Url(v1::PingUrl),
-    /// The token may not see it.
+    /// The caller lacks permission.
     Hidden,
-    /// The coordinator cannot open what it sealed; why, and the remedy.
+    /// The coordinator cannot decrypt the URL.
     Unreadable(Failure),
 }
 
-/// A heartbeat's ping URL, as far as it can be seen.
+/// Fetches a ping URL, tolerating permission and decryption errors.
 pub(super) async fn seen(client: &Client, name: &str) -> Result<Seen, Failure> {
     match url(client, name).await {
         Ok(url) => Ok(Seen::Url(url)),
@@ -40,11 +39,11 @@ pub(super) async fn url(client: &Client, name: &str) -> Result<v1::PingUrl, toni
         project: client.project.clone(),
         r#ref: name.to_owned(),
     };
-    let answer = client.heartbeats().get_ping_url(request).await?;
-    Ok(answer.into_inner())
+    let response = client.heartbeats().get_ping_url(request).await?;
+    Ok(response.into_inner())
 }
 
-/// Until when the URL before the present one counts.
+/// Describes how long the previous URL remains valid.
 pub(super) fn former(url: &v1::PingUrl) -> String {
     match &url.former_until_time {
         Some(until) => format!(
@@ -55,7 +54,7 @@ pub(super) fn former(url: &v1::PingUrl) -> String {
     }
 }
 
-/// Says that URLs by slug are others from now on, where an edit made them so.
+/// Prints a hint if an edit changed the slug-based ping URLs.
 pub(super) fn renamed(saved: &v1::Heartbeat) {
     if saved.former_slug.is_empty() {
         return;
@@ -67,7 +66,7 @@ pub(super) fn renamed(saved: &v1::Heartbeat) {
     ));
 }
 
-/// Gives a heartbeat another URL.
+/// Replaces a heartbeat's ping URL.
 pub(super) async fn rotate(
     args: &RotateArgs,
     client: &Client,
@@ -91,17 +90,17 @@ pub(super) async fn rotate(
     Ok(exit::DONE)
 }
 
-/// Prints the project's key, or makes another one first.
+/// Prints the project's ping key, after rotating it if requested.
 pub(super) async fn key(args: &KeyArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     let project = client.project.clone();
-    let answer = if args.rotate {
+    let response = if args.rotate {
         let request = v1::RotatePingKeyRequest { project };
         client.heartbeats().rotate_ping_key(request).await?
     } else {
         let request = v1::GetPingKeyRequest { project };
         client.heartbeats().get_ping_key(request).await?
     };
-    let key = answer.into_inner();
+    let key = response.into_inner();
     let value = json!({ "key": key.key, "url_prefix": key.url_prefix });
     done(format, &key.key, &value);
     if format == Format::Table {

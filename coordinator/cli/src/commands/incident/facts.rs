@@ -1,4 +1,4 @@
-//! What an incident of a heartbeat says of it: what was expected, and what came last.
+//! Formats the heartbeat details of an incident: schedule, last ping and due time.
 
 use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
@@ -22,7 +22,7 @@ pub(super) fn expected(facts: &v1::HeartbeatFacts) -> String {
     }
 }
 
-/// What `incident show` says of it.
+/// The lines for `incident show`.
 pub(super) fn lines(facts: &v1::HeartbeatFacts) -> [String; 2] {
     [
         format::field("Schedule", &expected(facts)),
@@ -30,7 +30,6 @@ pub(super) fn lines(facts: &v1::HeartbeatFacts) -> [String; 2] {
     ]
 }
 
-/// When it last pinged.
 pub(super) fn last_ping(facts: &v1::HeartbeatFacts) -> String {
     match &facts.last_ping_time {
         Some(at) => format!("{} UTC", format::time_text(Some(at))),
@@ -46,7 +45,7 @@ pub(super) fn due(facts: &v1::HeartbeatFacts) -> Option<String> {
     Some(format!("{due} UTC{}", late.unwrap_or_default()))
 }
 
-/// As in webhooks.
+/// Uses the same fields as webhooks.
 pub(super) fn to_json(facts: &v1::HeartbeatFacts) -> Value {
     let state = v1::HeartbeatStatus::try_from(facts.state).unwrap_or_default();
     let state = format::word(state.as_str_name(), "HEARTBEAT_STATUS_");

@@ -1,5 +1,4 @@
-//! `vigilmon incident list`: a line for each, which says what happened to what, however narrow the
-//! terminal is.
+//! `vigilmon incident list`: prints one line per incident, adapted to the terminal width.
 
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_proto::v1;
@@ -8,20 +7,19 @@ use super::{name, status};
 use crate::format;
 use crate::output::{self, GAP};
 
-/// With less room reasons are left out.
+/// The reason column is omitted below this width.
 const REASON_MIN: usize = 10;
 
 const HEAD: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "SUBJECT…"];
 
-/// Prints them.
 pub(super) fn print(all: &[v1::Incident]) {
-    let shown = format::id_shown(all.iter().map(|one| one.id.as_str()).collect());
-    let row = |one: &v1::Incident| {
+    let id_length = format::id_shown(all.iter().map(|incident| incident.id.as_str()).collect());
+    let row = |incident: &v1::Incident| {
         [
-            one.id.chars().take(shown).collect(),
-            status(one),
-            format::minute_text(one.start_time.as_ref()),
-            what(one),
+            incident.id.chars().take(id_length).collect(),
+            status(incident),
+            format::minute_text(incident.start_time.as_ref()),
+            what(incident),
         ]
     };
     let rows: Vec<[String; 4]> = all.iter().map(row).collect();
@@ -29,19 +27,19 @@ pub(super) fn print(all: &[v1::Incident]) {
     if room < REASON_MIN {
         return output::table(HEAD, rows);
     }
-    let [id, state, started, happened] = HEAD;
-    let reasons = all.iter().map(|one| {
-        let reason = format::reason_text(super::current_reason(one));
+    let [id, state, started, subject] = HEAD;
+    let reasons = all.iter().map(|incident| {
+        let reason = format::reason_text(super::current_reason(incident));
         output::cut(&reason, room)
     });
     let rows = rows.into_iter().zip(reasons).map(|(row, reason)| {
-        let [id, state, started, happened] = row;
-        [id, state, started, happened, reason]
+        let [id, state, started, subject] = row;
+        [id, state, started, subject, reason]
     });
-    output::table([id, state, started, happened, "REASON"], rows.collect());
+    output::table([id, state, started, subject, "REASON"], rows.collect());
 }
 
-/// What a line has left for a reason: what happened to what is not shortened for why.
+/// The width left for the reason column. The other columns take priority.
 fn room(rows: &[[String; 4]], width: usize) -> usize {
     let widest = |column: usize| {
         let cells = rows.iter().map(|row| output::columns(&row[column]));
@@ -54,7 +52,7 @@ fn room(rows: &[[String; 4]], width: usize) -> usize {
     width.saturating_sub(taken)
 }
 
-/// What happened to what, in the words of messages: `MISSED nightly_cleanup`.
+/// The subject, worded as in notifications: `MISSED nightly_cleanup`.
 fn what(incident: &v1::Incident) -> String {
     let Some(v1::incident::Subject::Monitor(_)) = incident.subject else {
         return name(incident);

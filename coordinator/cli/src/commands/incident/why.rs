@@ -74,10 +74,10 @@ fn explain(transition: &v1::Transition) -> Vec<String> {
     lines
 }
 
-/// A region's vote: a line, or one for each agent where it has several.
+/// A region's vote, with one line per agent.
 fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
     let vote = format::vote(region.standing);
-    let head = format!("  {:width$}  ", region.region);
+    let prefix = format!("  {:width$}  ", region.region);
     let confirmed = if region.confirmed { ", confirmed" } else { "" };
     if region.agents.is_empty() {
         let because = if region.because.is_empty() {
@@ -85,7 +85,7 @@ fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
         } else {
             &region.because
         };
-        return format::wrapped(&head, &format!("{vote}: {because}"));
+        return format::wrapped(&prefix, &format!("{vote}: {because}"));
     }
     region
         .agents
@@ -103,14 +103,14 @@ fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
             };
             let age = format::span(agent.age.as_ref())
                 .map(|age| format!("{} old{run}", format::lasting(age)));
-            let said: Vec<String> = seen.into_iter().chain(age).collect();
-            let text = format!("{vote}{confirmed}{because}: {}", said.join("; "));
-            format::wrapped(&head, &text)
+            let details: Vec<String> = seen.into_iter().chain(age).collect();
+            let text = format!("{vote}{confirmed}{because}: {}", details.join("; "));
+            format::wrapped(&prefix, &text)
         })
         .collect()
 }
 
-/// What an agent saw, as far as the vote does not say it.
+/// An agent's outcome and reason. The outcome is omitted if it equals the region's vote.
 fn seen(agent: &v1::AgentEvidence, vote: &str) -> Option<String> {
     let outcome = match agent.outcome {
         0 => "no result yet",

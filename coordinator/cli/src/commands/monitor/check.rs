@@ -1,4 +1,4 @@
-//! `vigilmon monitor check`, and results as rows.
+//! `vigilmon monitor check`: runs an on-demand check. Also formats stored results.
 
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
@@ -14,11 +14,11 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// How many regions must agree on what a check by hand saw.
+/// The quorum of an on-demand check.
 enum Required {
-    /// As many as the saved monitor asks for.
+    /// The number of regions that the saved monitor requires.
     Known(usize),
-    /// By the rule of this word among those that answer; a majority when it is empty.
+    /// A quorum policy, applied to the regions in the response. Empty means majority.
     Rule(String),
 }
 
@@ -105,7 +105,7 @@ fn warnings(spec: &v1::MonitorSpec) -> Vec<String> {
     kind.map(|kind| kind.warnings()).unwrap_or_default()
 }
 
-/// What a saved monitor asks for.
+/// Fetches the quorum of a saved monitor.
 async fn saved(client: &Client, name: &str) -> Result<Required, Failure> {
     let request = v1::GetStateRequest {
         project: client.project.clone(),
@@ -118,7 +118,7 @@ async fn saved(client: &Client, name: &str) -> Result<Required, Failure> {
     ))
 }
 
-/// What enough regions saw.
+/// The outcome that a quorum agrees on.
 #[derive(Debug, Eq, PartialEq)]
 enum Verdict {
     Up,
@@ -126,16 +126,16 @@ enum Verdict {
     Undecided,
 }
 
-/// Down where enough regions saw that, else up where enough saw up or degraded. What they cannot
-/// say counts for neither, and where nobody must agree nothing is decided.
+/// Down if a quorum is down, otherwise up if a quorum is up or degraded. Inconclusive results do
+/// not count, and a quorum of zero is undecided.
 fn verdict(rows: &[v1::CheckRow], required: &Required) -> Verdict {
     let required = match required {
         Required::Known(required) => *required,
         Required::Rule(word) => by_rule(word, rows.len()),
     };
     let saw = |words: &[&str]| {
-        let seen = rows.iter().map(|row| format::outcome(row.outcome));
-        seen.filter(|outcome| words.contains(outcome)).count()
+        let outcomes = rows.iter().map(|row| format::outcome(row.outcome));
+        outcomes.filter(|outcome| words.contains(outcome)).count()
     };
     match required {
         0 => Verdict::Undecided,
@@ -145,7 +145,8 @@ fn verdict(rows: &[v1::CheckRow], required: &Required) -> Verdict {
     }
 }
 
-/// How many of `regions` a rule asks for; 0 for what is no rule, which the coordinator refuses.
+/// The number of regions that a policy requires. Returns 0 for an invalid policy, which the
+/// coordinator rejects.
 fn by_rule(word: &str, regions: usize) -> usize {
     let policy = match word {
         "" => Ok(Policy::Majority),
@@ -174,12 +175,12 @@ fn print(rows: &[v1::CheckRow]) {
         [region, outcome, took, dns, connect, tls, first_byte, reason]
     };
     let [region, outcome, took, dns, connect, tls, first_byte] = HEAD;
-    let head = [
+    let headers = [
         region, outcome, took, dns, connect, tls, first_byte, "REASON",
     ];
     let table: Vec<_> = rows.iter().map(with_reason).collect();
-    if output::fits(&head, &table) {
-        output::table(head, table);
+    if output::fits(&headers, &table) {
+        output::table(headers, table);
     } else {
         output::table(HEAD, rows.iter().map(phases).collect());
         output::lines(&reasons(rows));
@@ -216,11 +217,10 @@ fn earliest_domain_expiry(rows: &[v1::CheckRow]) -> Option<String> {
     Some(format!("Registration: {valid}"))
 }
 
-/// Why it is not up, and behind a redirect also where it was looked for: the monitor names another
-/// place.
-fn reason(reason: Option<&v1::Reason>, seen: Option<&v1::Observation>) -> String {
+/// The reason, with the final URL if the check was redirected.
+fn reason(reason: Option<&v1::Reason>, observation: Option<&v1::Observation>) -> String {
     let text = format::reason_text(reason);
-    match seen.and_then(|seen| seen.redirects.last()) {
+    match observation.and_then(|observation| observation.redirects.last()) {
         // Current agents include the redirect in the reason.
         Some(_) if text.contains("(redirected to ") => text,
         Some(hop) if !text.is_empty() => format!("{text} (redirected to {hop})"),
@@ -240,18 +240,18 @@ fn millis(micros: Option<u64>) -> String {
     }
 }
 
-/// Each reason in full, in lines of its own, behind the regions that gave it.
+/// Each distinct reason in full, below the regions that reported it.
 fn reasons(rows: &[v1::CheckRow]) -> Vec<String> {
-    let mut told: Vec<(String, Vec<&str>)> = Vec::new();
+    let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
     for row in rows.iter().filter(|row| row.reason.is_some()) {
         let reason = reason(row.reason.as_ref(), row.observation.as_ref());
-        match told.iter_mut().find(|(text, _)| *text == reason) {
+        match groups.iter_mut().find(|(text, _)| *text == reason) {
             Some((_, regions)) => regions.push(&row.region),
-            None => told.push((reason, vec![&row.region])),
+            None => groups.push((reason, vec![&row.region])),
         }
     }
     let mut lines = Vec::new();
-    for (reason, regions) in told {
+    for (reason, regions) in groups {
         lines.push(format!("{}:", regions.join(", ")));
         lines.extend(format::wrapped("  ", &reason));
     }
@@ -294,8 +294,8 @@ pub(super) fn result_json(result: &v1::CheckResult) -> Value {
     })
 }
 
-/// Prints stored results. Where reasons with the places that failed are too long for a line, those
-/// are said once below.
+/// Prints stored results. If the rows are too wide, redirect targets are listed once below the
+/// table.
 pub(super) fn print_results(all: &[v1::CheckResult]) {
     let rows: Vec<_> = all.iter().map(result_row).collect();
     if output::fits(&RESULTS_HEAD, &rows) {
@@ -311,7 +311,7 @@ pub(super) fn print_results(all: &[v1::CheckResult]) {
     }
 }
 
-/// Where failed checks were redirected to, each place once, the newest first.
+/// The distinct redirect targets of failed checks, newest first.
 fn hops(all: &[v1::CheckResult]) -> Vec<&str> {
     let failed = all.iter().filter(|result| result.reason.is_some());
     let mut hops: Vec<&str> = Vec::new();
@@ -324,7 +324,7 @@ fn hops(all: &[v1::CheckResult]) -> Vec<&str> {
 }
 
 const RESULTS_HEAD: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LATENCY", "REASON…"];
-/// Most places that are said below a table.
+/// The maximum number of redirect targets listed below a table.
 const HOPS_MAX: usize = 5;
 
 /// A stored result as a row of a table.

@@ -1,4 +1,4 @@
-//! A monitor, for people and for scripts.
+//! Formats monitors as text, table rows and JSON.
 
 use serde_json::{Value, json};
 use vigilmon_common::certificate;
@@ -13,7 +13,7 @@ use crate::output::{self, Format};
 
 mod settings;
 
-/// Prints one monitor; for people with its response times of the last 24 hours.
+/// Prints one monitor. Text output includes the response times of the last 24 hours.
 pub(super) fn print(
     monitor: &v1::Monitor,
     times: &[v1::RegionResponseTimes],
@@ -28,7 +28,7 @@ pub(super) fn print(
     }
 }
 
-/// A monitor as JSON: the row of lists, and what only one monitor shows.
+/// A monitor as JSON, for both `show` and `list`.
 pub(super) fn json(monitor: &v1::Monitor) -> Value {
     let spec = monitor.spec.clone().unwrap_or_default();
     let state = monitor.state.clone().unwrap_or_default();
@@ -165,11 +165,11 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         format::field("Status", &format!("{status} since {since} UTC")),
     ];
     let failing = failing(&state, &quorum);
-    // The reason is often that line, and says no more then.
+    // Omit the reason if it only repeats that line.
     let reason = Some(state.reason.clone())
         .filter(|reason| !reason.is_empty() && failing.as_ref() != Some(reason));
-    for said in [reason, failing].into_iter().flatten() {
-        lines.extend(format::wrapped_field("", &said));
+    for detail in [reason, failing].into_iter().flatten() {
+        lines.extend(format::wrapped_field("", &detail));
     }
     lines.extend(uptime::recent_lines(&monitor.uptime));
     let certificate = format::time(state.certificate_expire_time.as_ref());
@@ -207,13 +207,13 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
             &format::span_text(spec.down_after.as_ref()),
         ));
     }
-    if let Some(bound) = &monitor.told_within {
-        let bound = format::span_text(Some(bound));
+    if let Some(detection_time) = &monitor.told_within {
+        let detection_time = format::span_text(Some(detection_time));
         let condition = match state.status() {
             v1::MonitorStatus::Unknown => ", once all regions vote",
             _ => "",
         };
-        let text = format!("an outage is reported within {bound}{condition}");
+        let text = format!("an outage is reported within {detection_time}{condition}");
         lines.push(format::field("Detection", &text));
     }
     lines.extend(settings::lines(&spec));
@@ -258,7 +258,7 @@ pub(super) fn domain_expiry_json(expires: Option<&prost_types::Timestamp>) -> Va
     })
 }
 
-/// When the certificate ends, and how many whole days are left.
+/// When the certificate expires, and how many whole days are left.
 fn certificate_json(state: &v1::MonitorState) -> Value {
     match format::time(state.certificate_expire_time.as_ref()) {
         None => Value::Null,
@@ -296,17 +296,17 @@ fn labels(spec: &v1::MonitorSpec) -> Vec<String> {
 }
 
 fn region_lines(region: &v1::RegionState, width: usize) -> Vec<String> {
-    let why = match format::reason_text(region.reason.as_ref()) {
+    let reason = match format::reason_text(region.reason.as_ref()) {
         text if text.is_empty() => region.because.clone(),
         text => text,
     };
     let age = format::age_text(format::span(region.age.as_ref()));
     let vote = format::vote(region.standing);
-    let head = format!("    {:width$}  {vote:4}  {age:10}", region.region);
-    if why.is_empty() {
-        return vec![head.trim_end().to_owned()];
+    let prefix = format!("    {:width$}  {vote:4}  {age:10}", region.region);
+    if reason.is_empty() {
+        return vec![prefix.trim_end().to_owned()];
     }
-    format::wrapped(&format!("{head}  "), &why)
+    format::wrapped(&format!("{prefix}  "), &reason)
 }
 
 /// `1 of 4 regions failing since 10:02 (us-east); 3 required`, while something fails.
@@ -464,11 +464,11 @@ mod tests {
     #[test]
     fn who_fails_is_said_once() {
         let mut down = monitor();
-        let said = "1 of 4 regions failing since 10:02 (us-east); 3 required";
+        let detail = "1 of 4 regions failing since 10:02 (us-east); 3 required";
         let state = down.state.get_or_insert_default();
-        state.reason = said.to_owned();
+        state.reason = detail.to_owned();
         let text = lines(&down).join("\n");
-        assert_eq!(text.matches(said).count(), 1, "{text}");
+        assert_eq!(text.matches(detail).count(), 1, "{text}");
 
         let state = down.state.get_or_insert_default();
         state.reason = "too few votes".to_owned();

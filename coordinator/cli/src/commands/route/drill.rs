@@ -1,4 +1,5 @@
-//! `vigilmon route test MONITOR`: a test to every channel that would hear of it, at once or by a step.
+//! `vigilmon route test MONITOR`: sends a test notification to every channel of the monitor,
+//! including those in escalation steps.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +12,15 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// Sends and prints; the exit code.
+/// Returns the exit code.
 pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
-    let answer = super::explain::ask(monitor, client).await?;
-    let heard = answer
+    let response = super::explain::ask(monitor, client).await?;
+    let notified = response
         .explanations
         .iter()
-        .chain(&answer.warnings)
+        .chain(&response.warnings)
         .flat_map(|one| &one.heard);
-    let channels: BTreeSet<&String> = heard.map(|heard| &heard.channel).collect();
+    let channels: BTreeSet<&String> = notified.map(|notified| &notified.channel).collect();
     if channels.is_empty() {
         let hint = format!("run `vigilmon route explain {monitor}` to see why");
         return Err(Failure::new(
@@ -39,7 +40,7 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
             .await
             .map(tonic::Response::into_inner)
         {
-            Ok(answer) => (channel.clone(), answer.delivered, answer.detail),
+            Ok(response) => (channel.clone(), response.delivered, response.detail),
             Err(status) => (channel.clone(), false, status.message().to_owned()),
         }
     };
@@ -47,8 +48,8 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
     match format {
         Format::Table => {
             for (channel, delivered, detail) in &tests {
-                let head = if *delivered { "ok    " } else { "fail  " };
-                output::lines(&format::wrapped(head, &format!("{channel}: {detail}")));
+                let prefix = if *delivered { "ok    " } else { "fail  " };
+                output::lines(&format::wrapped(prefix, &format!("{channel}: {detail}")));
             }
         }
         format => {
@@ -56,8 +57,8 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
             output::data(format, &rows.collect::<Value>());
         }
     }
-    let all_arrived = tests.iter().all(|(_, delivered, _)| *delivered);
-    Ok(if all_arrived {
+    let all_delivered = tests.iter().all(|(_, delivered, _)| *delivered);
+    Ok(if all_delivered {
         exit::DONE
     } else {
         exit::FAILED

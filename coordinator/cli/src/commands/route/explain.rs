@@ -1,4 +1,4 @@
-//! `vigilmon route explain MONITOR`
+//! `vigilmon route explain MONITOR`: prints which channels are notified, and why.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
@@ -12,13 +12,13 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// Asks and prints; the exit code.
+/// Returns the exit code.
 pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
-    let answer = ask(monitor, client).await?;
+    let response = ask(monitor, client).await?;
     let silences = Silences::of(monitor, client).await?;
     match format {
-        Format::Table => output::lines(&[lines(&answer), silences.lines()].concat()),
-        format => output::data(format, &silences.added_to(to_json(&answer))),
+        Format::Table => output::lines(&[lines(&response), silences.lines()].concat()),
+        format => output::data(format, &silences.added_to(to_json(&response))),
     }
     Ok(exit::DONE)
 }
@@ -31,16 +31,16 @@ pub(super) async fn ask(monitor: &str, client: &Client) -> Result<v1::ExplainRes
     Ok(client.routes().explain(request).await?.into_inner())
 }
 
-fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
+fn lines(response: &v1::ExplainResponse) -> Vec<String> {
     let mut lines = Vec::new();
-    for one in answer.explanations.iter().chain(&answer.warnings) {
+    for one in response.explanations.iter().chain(&response.warnings) {
         if !lines.is_empty() {
             lines.push(String::new());
         }
         let (scope, severity) = (scope_word(one.scope), format::severity(one.severity));
         lines.push(match one.event.as_str() {
-            "" => format!("{scope} incidents of {} ({severity})", answer.monitor),
-            event => format!("{event} events of {} ({severity})", answer.monitor),
+            "" => format!("{scope} incidents of {} ({severity})", response.monitor),
+            event => format!("{event} events of {} ({severity})", response.monitor),
         });
         if one.heard.is_empty() {
             lines.push("  no channel is notified".to_owned());
@@ -48,48 +48,48 @@ fn lines(answer: &v1::ExplainResponse) -> Vec<String> {
         let names = one
             .heard
             .iter()
-            .map(|heard| output::columns(&heard.channel));
+            .map(|notified| output::columns(&notified.channel));
         let width = names.max().unwrap_or(0);
-        for heard in &one.heard {
-            let channel = &heard.channel;
-            let blanks = " ".repeat(width - output::columns(channel));
+        for notified in &one.heard {
+            let channel = &notified.channel;
+            let padding = " ".repeat(width - output::columns(channel));
             lines.push(format!(
-                "  {:<12} {channel}{blanks}  {}",
-                when(heard),
-                why(heard)
+                "  {:<12} {channel}{padding}  {}",
+                when(notified),
+                why(notified)
             ));
-            if !heard.held.is_empty() {
-                lines.push(format!("{:15}{}", "", heard.held));
+            if !notified.held.is_empty() {
+                lines.push(format!("{:15}{}", "", notified.held));
             }
         }
-        for passed in &one.passed {
-            lines.push(format!("  route {} does not match", passed.route));
-            let because = passed.because.iter();
+        for unmatched in &one.passed {
+            lines.push(format!("  route {} does not match", unmatched.route));
+            let because = unmatched.because.iter();
             lines.extend(because.map(|b| format!("    {}: {}", b.matcher, b.text)));
         }
     }
-    lines.extend(dependencies::routing_lines(answer));
+    lines.extend(dependencies::routing_lines(response));
     lines
 }
 
-fn when(heard: &v1::HeardBy) -> String {
-    match &heard.after {
+fn when(notified: &v1::HeardBy) -> String {
+    match &notified.after {
         None => "immediately".to_owned(),
         after => format!("after {}", format::span_text(after.as_ref())),
     }
 }
 
-fn why(heard: &v1::HeardBy) -> String {
-    let by: Vec<String> = heard.by.iter().filter_map(picker).collect();
+fn why(notified: &v1::HeardBy) -> String {
+    let by: Vec<String> = notified.by.iter().filter_map(picker).collect();
     let mut text = by.join(", ");
-    if !heard.events.is_empty() {
-        text.push_str(&format!("; {} only", heard.events.join(", ")));
+    if !notified.events.is_empty() {
+        text.push_str(&format!("; {} only", notified.events.join(", ")));
     }
-    if heard.after.is_some() {
+    if notified.after.is_some() {
         text.push_str("; unless acknowledged");
     }
-    if !heard.disabled.is_empty() {
-        text.push_str(&format!("; the channel is disabled: {}", heard.disabled));
+    if !notified.disabled.is_empty() {
+        text.push_str(&format!("; the channel is disabled: {}", notified.disabled));
     }
     text
 }
@@ -104,7 +104,7 @@ fn picker(by: &v1::PickedBy) -> Option<String> {
     Some(text)
 }
 
-fn to_json(answer: &v1::ExplainResponse) -> Value {
+fn to_json(response: &v1::ExplainResponse) -> Value {
     let by = |by: &v1::PickedBy| match by.picker.as_ref() {
         Some(Picker::Route(route)) => json!({ "route": route }),
         Some(Picker::Step(step)) => json!({ "route": step.route, "step": step.number }),
@@ -112,35 +112,35 @@ fn to_json(answer: &v1::ExplainResponse) -> Value {
         Some(Picker::DefaultRule(())) => json!({ "default": true }),
         None => Value::Null,
     };
-    let heard = |heard: &v1::HeardBy| {
+    let notified = |notified: &v1::HeardBy| {
         json!({
-            "channel": heard.channel,
-            "after_seconds": format::seconds(format::span(heard.after.as_ref())),
-            "by": heard.by.iter().map(by).collect::<Value>(),
-            "event": heard.events,
-            "held": format::text(&heard.held),
-            "disabled": format::text(&heard.disabled),
+            "channel": notified.channel,
+            "after_seconds": format::seconds(format::span(notified.after.as_ref())),
+            "by": notified.by.iter().map(by).collect::<Value>(),
+            "event": notified.events,
+            "held": format::text(&notified.held),
+            "disabled": format::text(&notified.disabled),
         })
     };
-    let passed = |passed: &v1::PassedRoute| {
-        let because = passed.because.iter();
+    let unmatched = |unmatched: &v1::PassedRoute| {
+        let because = unmatched.because.iter();
         let because = because.map(|b| json!({ "matcher": b.matcher, "text": b.text }));
-        json!({ "route": passed.route, "because": because.collect::<Value>() })
+        json!({ "route": unmatched.route, "because": because.collect::<Value>() })
     };
     let one = |one: &v1::RouteExplanation| {
         json!({
             "scope": scope_word(one.scope),
             "severity": format::severity(one.severity),
             "event": format::text(&one.event),
-            "heard": one.heard.iter().map(heard).collect::<Value>(),
-            "passed": one.passed.iter().map(passed).collect::<Value>(),
+            "heard": one.heard.iter().map(notified).collect::<Value>(),
+            "passed": one.passed.iter().map(unmatched).collect::<Value>(),
         })
     };
     json!({
-        "monitor": answer.monitor,
-        "ancestors": answer.ancestors,
-        "down_ancestors": dependencies::ancestors_json(&answer.down_ancestors),
-        "scopes": answer.explanations.iter().map(one).collect::<Value>(),
-        "warnings": answer.warnings.iter().map(one).collect::<Value>(),
+        "monitor": response.monitor,
+        "ancestors": response.ancestors,
+        "down_ancestors": dependencies::ancestors_json(&response.down_ancestors),
+        "scopes": response.explanations.iter().map(one).collect::<Value>(),
+        "warnings": response.warnings.iter().map(one).collect::<Value>(),
     })
 }

@@ -1,4 +1,4 @@
-//! The warning of a route that fits no monitor or heartbeat yet, such as for a mistyped label.
+//! Warns when a route matches no monitor or heartbeat, for example because of a mistyped label.
 
 use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1;
@@ -7,11 +7,12 @@ use crate::client::Client;
 use crate::failure::Failure;
 use crate::output;
 
-/// Most monitors, and most heartbeats, that are looked at: among more with these labels one fits.
+/// The maximum number of monitors, and of heartbeats, to examine. If more have the route's labels,
+/// the route is assumed to match.
 const LOOKED_AT: i32 = 1000;
 
-/// Says on stderr that the route takes nothing of what is watched now. The route is saved already: where
-/// that cannot be found out, nothing is said.
+/// Warns on stderr if the route currently matches nothing. The route is already saved, so a failed
+/// query is ignored.
 pub(super) async fn warn(route: &v1::Route, client: &Client) {
     let matches_all =
         route.labels.is_empty() && route.severities.is_empty() && route.monitors.is_empty();
@@ -39,11 +40,11 @@ async fn fits_something(route: &v1::Route, client: &Client) -> Result<bool, Fail
         ..Default::default()
     };
     let page = client.monitors().list_monitors(request).await?.into_inner();
-    let fits = |one: &v1::Monitor| {
+    let is_match = |one: &v1::Monitor| {
         let severity = one.spec.as_ref().map(|spec| spec.severity);
         takes(route, &one.name, severity)
     };
-    if !page.next_page_token.is_empty() || page.monitors.iter().any(fits) {
+    if !page.next_page_token.is_empty() || page.monitors.iter().any(is_match) {
         return Ok(true);
     }
     let request = v1::ListHeartbeatsRequest {
@@ -54,21 +55,21 @@ async fn fits_something(route: &v1::Route, client: &Client) -> Result<bool, Fail
     };
     let page = client.heartbeats().list_heartbeats(request).await?;
     let page = page.into_inner();
-    let fits = |one: &v1::Heartbeat| {
+    let is_match = |one: &v1::Heartbeat| {
         let severity = one.spec.as_ref().map(|spec| spec.severity);
         takes(route, &one.name, severity)
     };
-    Ok(!page.next_page_token.is_empty() || page.heartbeats.iter().any(fits))
+    Ok(!page.next_page_token.is_empty() || page.heartbeats.iter().any(is_match))
 }
 
-/// Whether it takes one that has its labels.
+/// Whether the name and severity match. The caller has already filtered by labels.
 fn takes(route: &v1::Route, name: &str, severity: Option<i32>) -> bool {
     let is_named = route.monitors.is_empty() || route.monitors.iter().any(|one| one == name);
     let severities = &route.severities;
     is_named && (severities.is_empty() || severity.is_some_and(|one| severities.contains(&one)))
 }
 
-/// System incidents are about no monitor.
+/// System incidents have no monitor to match.
 fn tells_of_system_alone(route: &v1::Route) -> bool {
     !route.events.is_empty() && route.events.iter().all(|event| event == "system")
 }

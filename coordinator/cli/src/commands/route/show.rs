@@ -1,4 +1,4 @@
-//! A route as it is shown.
+//! Formats routes as text and JSON.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
@@ -15,20 +15,20 @@ pub(super) fn row(route: &v1::Route) -> [String; 4] {
     ]
 }
 
-/// What it matches, and where it leads.
+/// A one-line summary of the matchers, channels and escalation.
 pub(super) fn sentence(route: &v1::Route) -> String {
     let first = format!("{} → {}", matches(route), route.to.join(", "));
     [vec![first], later(route)].concat().join("; ")
 }
 
-/// Its steps and its reminders.
+/// The escalation steps and the reminder.
 fn later(route: &v1::Route) -> Vec<String> {
     let remind = |after| format!("reminder after {}", format::span_text(Some(after)));
     let steps = route.then.iter().map(step);
     steps.chain(route.remind.as_ref().map(remind)).collect()
 }
 
-/// What `route show` prints.
+/// The output of `route show`.
 pub(super) fn lines(route: &v1::Route) -> Vec<String> {
     let mut lines = vec![route.name.clone()];
     let mut say = |label: &str, value: String| lines.push(format::field(label, &value));
@@ -41,8 +41,8 @@ pub(super) fn lines(route: &v1::Route) -> Vec<String> {
         say("Scope", "global".to_owned());
     }
     say("Channels", route.to.join(", "));
-    for (place, one) in route.then.iter().enumerate() {
-        say(if place == 0 { "Escalation" } else { "" }, step(one));
+    for (index, one) in route.then.iter().enumerate() {
+        say(if index == 0 { "Escalation" } else { "" }, step(one));
     }
     if route.remind.is_some() {
         say(
@@ -53,7 +53,6 @@ pub(super) fn lines(route: &v1::Route) -> Vec<String> {
     lines
 }
 
-/// A route as JSON has it.
 pub(super) fn to_json(route: &v1::Route) -> Value {
     let labels: std::collections::BTreeMap<_, _> = route.labels.iter().collect();
     let step = |step: &v1::RouteStep| {
@@ -99,7 +98,6 @@ fn scopes(route: &v1::Route) -> Vec<String> {
         .collect()
 }
 
-/// The word of a scope.
 pub(super) fn scope_word(scope: i32) -> String {
     let scope = v1::Scope::try_from(scope).unwrap_or_default();
     format::word(scope.as_str_name(), "SCOPE_")
@@ -131,16 +129,16 @@ fn matchers(route: &v1::Route) -> [(&'static str, &'static str, Vec<String>); 5]
 }
 
 fn matches(route: &v1::Route) -> String {
-    let said: Vec<String> = matchers(route)
+    let parts: Vec<String> = matchers(route)
         .into_iter()
         .filter(|(_, _, values)| !values.is_empty())
         .map(|(name, _, values)| format!("{name} {}", values.join("|")))
         .collect();
-    if said.is_empty() {
+    if parts.is_empty() {
         "all global incidents".to_owned()
     } else if !route.monitors.is_empty() && route.monitors == route.missing_monitors {
-        format!("nothing: {}", said.join(", "))
+        format!("nothing: {}", parts.join(", "))
     } else {
-        said.join(", ")
+        parts.join(", ")
     }
 }

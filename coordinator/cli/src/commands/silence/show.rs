@@ -1,4 +1,4 @@
-//! A silence as it is shown: its windows in the zone of whoever looks.
+//! Formats silences as JSON, and as text in the local time zone.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -12,45 +12,45 @@ use crate::{format, local_zone};
 
 const DAY_AND_TIME: &str = "%a %Y-%m-%d %H:%M";
 
-pub(super) fn title(one: &v1::Silence) -> String {
+pub(super) fn title(silence: &v1::Silence) -> String {
     format!(
         "{} {}",
-        if one.planned {
+        if silence.planned {
             "maintenance"
         } else {
             "silence"
         },
-        one.name
+        silence.name
     )
 }
 
-/// With at most so many windows.
-pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
-    let mut lines = vec![format!("{}, created by {}", title(one), one.creator)];
+/// The text output, with at most `windows` occurrences.
+pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
+    let mut lines = vec![format!("{}, created by {}", title(silence), silence.creator)];
     let mut say = |label: &str, value: &str| {
         if !value.is_empty() {
             lines.extend(format::wrapped_field(label, value));
         }
     };
-    let matching = one.r#match.clone().unwrap_or_default();
+    let matching = silence.r#match.clone().unwrap_or_default();
     let labels = labels(&matching)
         .into_iter()
         .map(|(key, value)| format!("{key}={value}"));
-    say("Reason", &one.reason);
-    let announcement: Vec<_> = one.announce.split_whitespace().collect();
+    say("Reason", &silence.reason);
+    let announcement: Vec<_> = silence.announce.split_whitespace().collect();
     say("Announcement", &announcement.join(" "));
     if matching == v1::SilenceMatch::default() {
         say("Monitors", "all");
     }
     say("Monitors", &matching.monitors.join(", "));
-    say("Removed", &one.missing_monitors.join(", "));
+    say("Removed", &silence.missing_monitors.join(", "));
     say("Labels", &labels.collect::<Vec<_>>().join(", "));
     say("Severity", &severities(&matching).join(", "));
     say("Channels", &matching.channels.join(", "));
-    if one.next.len() > 1 {
-        say("Repeats", &one.schedule);
+    if silence.next.len() > 1 {
+        say("Repeats", &silence.schedule);
     }
-    for (place, window) in one.next.iter().take(windows).enumerate() {
+    for (index, window) in silence.next.iter().take(windows).enumerate() {
         let (start, end) = (local(window.start_time), local(window.end_time));
         let end_form = if start.date() == end.date() {
             "%H:%M"
@@ -68,7 +68,7 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
             end.strftime("%Z")
         );
         say(
-            if place == 0 && one.active {
+            if index == 0 && silence.active {
                 "Active"
             } else {
                 "Next"
@@ -76,10 +76,10 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
             &text,
         );
     }
-    if one.end_time.is_some() {
+    if silence.end_time.is_some() {
         say(
             "Ended",
-            &local(one.end_time)
+            &local(silence.end_time)
                 .strftime(&format!("{DAY_AND_TIME} %Z"))
                 .to_string(),
         );
@@ -87,8 +87,8 @@ pub(super) fn lines(one: &v1::Silence, windows: usize) -> Vec<String> {
     lines
 }
 
-pub(super) fn to_json(one: &v1::Silence) -> Value {
-    let matching = one.r#match.clone().unwrap_or_default();
+pub(super) fn to_json(silence: &v1::Silence) -> Value {
+    let matching = silence.r#match.clone().unwrap_or_default();
     let window = |window: &v1::SilenceWindow| {
         json!({
             "starts_at": format::time_json(window.start_time.as_ref()),
@@ -96,21 +96,21 @@ pub(super) fn to_json(one: &v1::Silence) -> Value {
         })
     };
     json!({
-        "id": one.id,
-        "name": one.name,
-        "planned": one.planned,
-        "active": one.active,
-        "reason": format::text(&one.reason),
-        "announce": format::text(&one.announce),
+        "id": silence.id,
+        "name": silence.name,
+        "planned": silence.planned,
+        "active": silence.active,
+        "reason": format::text(&silence.reason),
+        "announce": format::text(&silence.announce),
         "monitors": matching.monitors,
         "labels": labels(&matching),
         "severity": severities(&matching),
         "channels": matching.channels,
-        "schedule": one.schedule,
-        "next": one.next.iter().map(window).collect::<Value>(),
-        "created_by": one.creator,
-        "created_at": format::time_json(one.create_time.as_ref()),
-        "ended_at": format::time_json(one.end_time.as_ref()),
+        "schedule": silence.schedule,
+        "next": silence.next.iter().map(window).collect::<Value>(),
+        "created_by": silence.creator,
+        "created_at": format::time_json(silence.create_time.as_ref()),
+        "ended_at": format::time_json(silence.end_time.as_ref()),
     })
 }
 

@@ -1,4 +1,4 @@
-//! `vigilmon status-page post …`
+//! `vigilmon status-page post`: adds and removes posts.
 
 use std::io::Read;
 
@@ -16,9 +16,8 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// What stands for standard input.
 const STDIN: &str = "-";
-/// Longest text that is read, in bytes; the coordinator says what is too long for a post.
+/// The input limit in bytes. The coordinator enforces the lower limit of a post.
 const READ_MAX: u64 = 1024 * 1024;
 
 /// What the readers of a page are told.
@@ -51,7 +50,7 @@ pub(crate) struct PostArgs {
     remove: Option<u64>,
 }
 
-/// Does it; the exit code.
+/// Returns the exit code.
 pub(super) async fn run(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     match args.remove {
         Some(number) => remove(args, number, client, format).await,
@@ -72,11 +71,11 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
             ..Default::default()
         }),
     };
-    let made = client.status_pages().create_post(request).await?;
-    let made = made.into_inner();
-    let (number, word) = (made.number, status_word(&made));
+    let created = client.status_pages().create_post(request).await?;
+    let created = created.into_inner();
+    let (number, word) = (created.number, status_word(&created));
     let text = format!("post {number} on {}: {word}", args.name);
-    let code = done(format, &text, &to_json(&made));
+    let code = done(format, &text, &to_json(&created));
     if format == Format::Table && status != Some(PostStatus::Resolved) {
         let name = shell_word(&args.name);
         output::note(&format!(
@@ -104,9 +103,9 @@ async fn remove(
     Ok(done(format, &text, &value))
 }
 
-/// The text that a flag gives: as it is, from `@FILE`, or from standard input.
-fn read(given: &str) -> Result<String, Failure> {
-    if let Some(path) = given.strip_prefix('@') {
+/// Resolves `--text`: a literal, `@FILE`, or `-` for standard input.
+fn read(argument: &str) -> Result<String, Failure> {
+    if let Some(path) = argument.strip_prefix('@') {
         let text = context::file("--text", path, READ_MAX);
         return text.map_err(|failure| Failure {
             hint: "@ introduces a file name; to post text that starts with @, pipe it to --text -"
@@ -114,8 +113,8 @@ fn read(given: &str) -> Result<String, Failure> {
             ..failure
         });
     }
-    if given != STDIN {
-        return Ok(given.to_owned());
+    if argument != STDIN {
+        return Ok(argument.to_owned());
     }
     let wrong = |why: &str| Failure::new(exit::FAILED, format!("--text: standard input {why}"), "");
     let mut bytes = Vec::new();
@@ -128,7 +127,7 @@ fn read(given: &str) -> Result<String, Failure> {
     Ok(text.into_owned())
 }
 
-/// A post in lines, below the head of all.
+/// The text output of a post, indented below the "Posts" heading.
 pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
     let time = format::time_text(post.create_time.as_ref());
     let mut lines = vec![format!(
@@ -144,7 +143,6 @@ pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
     lines
 }
 
-/// A post as JSON has it.
 pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
     json!({
         "number": post.number,

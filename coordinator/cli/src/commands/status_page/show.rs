@@ -1,4 +1,4 @@
-//! A status page as it is shown.
+//! Formats status pages as text and JSON.
 
 use serde_json::{Value, json};
 use vigilmon_common::plural::counted;
@@ -9,7 +9,7 @@ use vigilmon_proto::v1;
 use super::{mailings, post};
 use crate::format;
 
-/// Most posts that people are shown.
+/// The maximum number of posts in text output.
 const POSTS_SHOWN: usize = 10;
 
 /// One line of `status-page list`.
@@ -30,7 +30,7 @@ pub(super) fn access(page: &v1::StatusPage) -> &'static str {
     }
 }
 
-/// What `status-page show` prints. Entries read as `--monitors` takes them.
+/// The output of `status-page show`. Entries use the syntax of `--monitors`.
 pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     let mut lines = format::wrapped(&format!("{}: ", page.name), &page.title);
     let mut say = |label: &str, value: &str| {
@@ -41,8 +41,8 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     if page.monitors.is_empty() {
         say("Entries", "none");
     }
-    for (place, entry) in page.monitors.iter().enumerate() {
-        say(if place == 0 { "Entries" } else { "" }, entry);
+    for (index, entry) in page.monitors.iter().enumerate() {
+        say(if index == 0 { "Entries" } else { "" }, entry);
     }
     if let Some(logo) = logo(page) {
         let kind = match logo.kind {
@@ -80,7 +80,7 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     lines
 }
 
-/// A status page as JSON has it, without its posts.
+/// Omits the posts.
 pub(super) fn to_json(page: &v1::StatusPage) -> Value {
     let logo = logo(page);
     json!({

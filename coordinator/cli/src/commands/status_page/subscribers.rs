@@ -1,4 +1,4 @@
-//! `vigilmon status-page subscribers …`
+//! `vigilmon status-page subscribers`: lists and removes email subscribers.
 
 use clap::Args;
 use serde_json::{Value, json};

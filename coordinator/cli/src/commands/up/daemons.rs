@@ -1,4 +1,4 @@
-//! The programs that `up` runs in one process, as they are started by themselves.
+//! Exposes the version and the command lines of the standalone daemons that `up` embeds.
 
 use clap::{Command, CommandFactory};
 

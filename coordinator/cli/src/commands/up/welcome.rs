@@ -10,7 +10,7 @@ use vigilmon_coordinator::app::App;
 use super::output_target::OutputTarget;
 use crate::{context, output};
 
-/// Where the values begin, and how wide a line may be.
+/// The column at which values start.
 const INDENT: usize = 17;
 const WIDTH: usize = 80;
 
@@ -19,7 +19,6 @@ const EXAMPLES: [&str; 2] = [
     "monitor list",
 ];
 
-/// Prints where everything is.
 pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
     let target = OutputTarget::detect();
     let public = app.public_url.as_str().trim_end_matches('/');
@@ -116,15 +115,15 @@ fn reaches(addresses: &AddressPolicy) -> String {
     }
 }
 
-/// A label with its value; a long value goes on below itself, broken at blanks only.
+/// Formats a label and its value. Long values wrap at spaces, with a hanging indent.
 fn row(label: &str, value: &str) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = format!("  {label:width$}", width = INDENT - 2);
-    for (place, word) in value.split(' ').enumerate() {
-        if place > 0 && line.len() + 1 + word.len() > WIDTH {
+    for (index, word) in value.split(' ').enumerate() {
+        if index > 0 && line.len() + 1 + word.len() > WIDTH {
             lines.push(line);
             line = " ".repeat(INDENT);
-        } else if place > 0 {
+        } else if index > 0 {
             line.push(' ');
         }
         line.push_str(word);

@@ -1,4 +1,4 @@
-//! Values as people and templates write them, characters that look like others, and files that say nothing.
+//! Tests of alternative value formats, lookalike characters, unrendered templates and empty files.
 
 use super::*;
 

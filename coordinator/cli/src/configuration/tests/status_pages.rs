@@ -1,4 +1,4 @@
-//! Status pages in files: their entries, and the pictures that files name.
+//! Tests of status page entries and logos in configuration files.
 
 use super::*;
 

@@ -61,10 +61,10 @@ pub(super) fn request(
 }
 
 pub(super) fn websocket(row: &Row, title: &str, import: &mut Import) -> Result<Object, String> {
-    let given = required(row, "url")?;
-    let url = match given.strip_prefix("http") {
+    let original = required(row, "url")?;
+    let url = match original.strip_prefix("http") {
         Some(rest) => format!("ws{rest}"),
-        None => given,
+        None => original,
     };
     let mut monitor = Object::monitor(title, "ws");
     monitor.options.set("url", &url);

@@ -12,10 +12,10 @@ use crate::engine::configuration::Wanted;
 impl Planner<'_> {
     /// Reads the drafts again, so that one with other problems is still part of the graph.
     pub(super) fn dependencies(&mut self, wanted: &Wanted, watched: &Watched) {
-        let on = self.input.on;
-        let monitors = on.monitors.values();
+        let current = self.input.on;
+        let monitors = current.monitors.values();
         let monitors = monitors.map(|one| (one.id, one.spec.depends_on.as_slice()));
-        let heartbeats = on.heartbeats.values();
+        let heartbeats = current.heartbeats.values();
         let heartbeats = heartbeats.map(|one| (one.id, one.spec.depends_on.as_slice()));
         let mut graph: Graph = monitors.chain(heartbeats).collect();
         for id in self.out.removed_names().keys() {
@@ -28,15 +28,15 @@ impl Planner<'_> {
         let heartbeats =
             heartbeats.map(|(index, it)| ("heartbeats", index, &it.name, &it.depends_on));
         let mut changed = Vec::new();
-        for (list, index, name, given) in monitors.chain(heartbeats) {
+        for (list, index, name, depends_on) in monitors.chain(heartbeats) {
             let name = name.as_deref().and_then(|name| Name::parse(name).ok());
             let id = name.as_ref().and_then(|name| watched.id(name));
-            let (Some(id), Some(given)) = (id, given) else {
+            let (Some(id), Some(depends_on)) = (id, depends_on) else {
                 continue;
             };
             let scope = Some(watched.dependency_scope());
             // The draft's own validation reports these problems.
-            let parents = check_parents(given, name.as_ref(), scope, &mut Problems::none());
+            let parents = check_parents(depends_on, name.as_ref(), scope, &mut Problems::none());
             if graph.parents(id) != parents.as_slice() {
                 graph.set(id, &parents);
                 changed.push((id, list, index));

@@ -11,30 +11,30 @@ use super::{Channels, Names, Planner, Save, Wanted, Watched};
 
 impl Planner<'_> {
     pub(super) fn silences(&mut self, wanted: &Wanted, channels: &Channels, watched: &Watched) {
-        let (on, now) = (self.input.on, self.input.now);
+        let (current, now) = (self.input.on, self.input.now);
         let mut declared = self.declared_silences(wanted, &Names { channels, watched });
         if declared.is_empty() {
             return;
         }
-        let stored: Vec<&Silence> = on.silences.iter().filter(|one| !one.is_over(now)).collect();
+        let stored: Vec<&Silence> = current.silences.iter().filter(|one| !one.is_over(now)).collect();
         for (_, silence) in &mut declared {
             keep_announcement(silence, wanted, &stored);
         }
         // Compared as `export` writes them: without references to removed objects.
         let export = |one: &Silence| Silence {
             monitors: self.without_stale(&one.monitors, watched),
-            channels: existing(&one.channels, |id| on.channels.contains_key(id))
+            channels: existing(&one.channels, |id| current.channels.contains_key(id))
                 .unwrap_or_else(|| one.channels.clone()),
             ..one.clone()
         };
         let exported: Vec<Silence> = stored.iter().copied().map(export).collect();
-        let ended = on.silences.iter().filter(|one| one.was_ended_early(now));
+        let ended = current.silences.iter().filter(|one| one.was_ended_early(now));
         let ended: Vec<Silence> = ended.map(export).collect();
         let pairs = pair_with_stored(
             &declared.iter().map(|(_, one)| one).collect::<Vec<_>>(),
             &exported,
         );
-        for ((at, silence), pair) in declared.into_iter().zip(pairs) {
+        for ((path, silence), pair) in declared.into_iter().zip(pairs) {
             let has_ended = silence.is_over(now);
             // The matchers of a past entry are not resolved, so only its name can identify it.
             let pair = pair.filter(|_| !has_ended || silence.is_named());
@@ -44,7 +44,7 @@ impl Planner<'_> {
                     let name = if silence.is_named() {
                         format!("{} {}", silence.kind(), silence.name())
                     } else {
-                        at
+                        path
                     };
                     self.out.notes.push(match has_ended {
                         true => format!("{name} is in the past and has no effect"),
@@ -85,16 +85,16 @@ impl Planner<'_> {
                 continue;
             }
             for (index, draft) in drafts.iter().enumerate() {
-                let at = format!("{list}[{index}]");
+                let path = format!("{list}[{index}]");
                 match draft.check_declared(names, self.new_id(SilenceId::new), self.input.now) {
                     Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
-                        self.twice(&at, &silence.name())
+                        self.twice(&path, &silence.name())
                     }
                     Ok(silence) => {
                         let project = self.input.on.project;
-                        declared.push((at, Silence { project, ..silence }));
+                        declared.push((path, Silence { project, ..silence }));
                     }
-                    Err(below) => self.note_below(&at, below),
+                    Err(nested) => self.note_below(&path, nested),
                 }
             }
         }
@@ -150,8 +150,8 @@ fn keep_announcement(window: &mut Silence, wanted: &Wanted, stored: &[&Silence])
         .iter()
         .filter(|it| it.announcement.is_none());
     let is_unset = unset.any(|it| {
-        let given = it.maintenance.as_deref().unwrap_or_default();
-        Name::parse(given).is_ok_and(|given| given == *name)
+        let declared_name = it.maintenance.as_deref().unwrap_or_default();
+        Name::parse(declared_name).is_ok_and(|declared_name| declared_name == *name)
     });
     let former = stored
         .iter()

@@ -1,4 +1,4 @@
-//! The part of a plan on status pages.
+//! Plans the changes to status pages.
 
 use std::collections::BTreeSet;
 
@@ -20,16 +20,16 @@ impl Planner<'_> {
         let mut seen = BTreeSet::new();
         let mut pages: Vec<(usize, StatusPage)> = Vec::new();
         for (index, draft) in wanted.iter().enumerate() {
-            let at = format!("status_pages[{index}]");
+            let path = format!("status_pages[{index}]");
             let mut page = match draft.check(&known) {
                 Ok(page) => page,
-                Err(below) => {
-                    self.note_below(&at, below);
+                Err(nested) => {
+                    self.note_below(&path, nested);
                     continue;
                 }
             };
             if !seen.insert(page.slug.clone()) {
-                self.twice(&at, page.slug.as_str());
+                self.twice(&path, page.slug.as_str());
                 continue;
             }
             page.project = self.input.on.project;

@@ -1,8 +1,8 @@
-//! The part of a plan on monitors and heartbeats: they share their names, and labels may say that
-//! those go which nobody names.
+//! Plans the changes to monitors and heartbeats, which share one namespace and can be pruned by
+//! label.
 //!
-//! A name never turns from a monitor into a heartbeat or back: its history and its incidents are
-//! those of the one, and whoever means the other removes the one first.
+//! A monitor cannot become a heartbeat or vice versa, because history and incidents are specific to
+//! the type. The existing object must be removed first.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -71,11 +71,11 @@ impl Candidates for Watched {
     }
 }
 
-/// Names of one configuration so far, each with what it was first given to.
+/// The names seen so far, each with the object type and path of its first use.
 type Seen = BTreeMap<Name, (Object, String)>;
 
 impl Planner<'_> {
-    /// Monitors and heartbeats.
+    /// Plans the monitors and heartbeats.
     pub(super) fn watched(
         &mut self,
         wanted: &Wanted,
@@ -126,8 +126,8 @@ impl Planner<'_> {
     fn monitors(&mut self, wanted: &Wanted, known: &Known<'_>, watched: &Watched, seen: &mut Seen) {
         let existing = &self.input.on.monitors;
         for (index, draft) in wanted.monitors.iter().enumerate() {
-            let at = format!("monitors[{index}]");
-            self.take_name(Object::Monitor, &at, draft.name.as_deref(), seen);
+            let path = format!("monitors[{index}]");
+            self.take_name(Object::Monitor, &path, draft.name.as_deref(), seen);
             let known = Known {
                 addresses: self.input.addresses.of(draft),
                 ..*known
@@ -145,7 +145,7 @@ impl Planner<'_> {
                     }
                     self.save_monitor(existing.get(&spec.name), spec, wanted, watched);
                 }
-                Err(below) => self.note_below(&at, below),
+                Err(nested) => self.note_below(&path, nested),
             }
         }
     }
@@ -159,8 +159,8 @@ impl Planner<'_> {
     ) {
         let existing = &self.input.on.heartbeats;
         for (index, draft) in wanted.heartbeats.iter().enumerate() {
-            let at = format!("heartbeats[{index}]");
-            self.take_name(Object::Heartbeat, &at, draft.name.as_deref(), seen);
+            let path = format!("heartbeats[{index}]");
+            self.take_name(Object::Heartbeat, &path, draft.name.as_deref(), seen);
             match draft.check(known) {
                 Ok(mut spec) => {
                     let stored = existing.get(&spec.name);
@@ -169,21 +169,21 @@ impl Planner<'_> {
                     }
                     self.save_heartbeat(stored, spec, wanted, watched);
                 }
-                Err(below) => self.note_below(&at, below),
+                Err(nested) => self.note_below(&path, nested),
             }
         }
     }
 
-    /// Notes a name, or that it is taken: here, or by what exists. One that is none is the
-    /// draft's to refuse.
-    fn take_name(&mut self, kind: Object, at: &str, given: Option<&str>, seen: &mut Seen) {
-        let Some(name) = given.and_then(|given| Name::parse(given).ok()) else {
+    /// Records a name, and reports a conflict with another entry or a stored object. Invalid names
+    /// are left to the draft's validation.
+    fn take_name(&mut self, kind: Object, path: &str, raw_name: Option<&str>, seen: &mut Seen) {
+        let Some(name) = raw_name.and_then(|raw_name| Name::parse(raw_name).ok()) else {
             return;
         };
-        let field = format!("{at}.name");
+        let field = format!("{path}.name");
         if let Some((other, first)) = seen.get(&name) {
             if *other == kind {
-                return self.twice(at, name.as_str());
+                return self.twice(path, name.as_str());
             }
             let message = format!("`{name}` is already used by {first}");
             let remedy = "use a name that is unique across monitors and heartbeats";
@@ -195,16 +195,15 @@ impl Planner<'_> {
             let remedy = format!("use a different name, or remove the {other} first");
             self.problems.add(field, message, remedy);
         }
-        seen.insert(name, (kind, at.to_owned()));
+        seen.insert(name, (kind, path.to_owned()));
     }
 
-    /// A slug leads to one heartbeat of those that there will be. Two that exist and have the same
-    /// keep it.
+    /// Checks that new heartbeats have unique slugs. Existing duplicates are tolerated.
     fn slugs(&mut self, drafts: &[HeartbeatDraft]) {
         let existing = &self.input.on.heartbeats;
-        let gone: BTreeSet<MonitorId> = self.out.gone_heartbeats.iter().map(|h| h.id).collect();
-        let staying = existing.values().filter(|h| !gone.contains(&h.id));
-        let mut taken: HashMap<String, Name> = staying
+        let removed: BTreeSet<MonitorId> = self.out.gone_heartbeats.iter().map(|h| h.id).collect();
+        let remaining = existing.values().filter(|h| !removed.contains(&h.id));
+        let mut taken: HashMap<String, Name> = remaining
             .map(|h| (slug(h.spec.name.as_str()), h.spec.name.clone()))
             .collect();
         for (index, draft) in drafts.iter().enumerate() {
@@ -215,11 +214,11 @@ impl Planner<'_> {
                 continue;
             };
             let other = taken.entry(slug(name.as_str())).or_insert(name.clone());
-            // One that is given twice was refused already.
+            // A duplicate name has already been reported.
             if *other != name {
-                let below = slug_taken(name.as_str(), other.as_str());
-                let at = format!("heartbeats[{index}]");
-                self.problems.extend_below(&at, below.into());
+                let nested = slug_taken(name.as_str(), other.as_str());
+                let path = format!("heartbeats[{index}]");
+                self.problems.extend_below(&path, nested.into());
             }
         }
     }
@@ -287,7 +286,7 @@ impl Planner<'_> {
         });
     }
 
-    /// What has all of these labels goes, unless it was named.
+    /// Removes the unlisted monitors and heartbeats that have all of `labels`.
     fn prune(&mut self, labels: &BTreeMap<String, String>, listed: &BTreeSet<Name>) {
         if labels.is_empty() {
             let remedy = "specify at least one label";
@@ -295,26 +294,26 @@ impl Planner<'_> {
                 .add("prune.labels", "no label selects what to prune", remedy);
             return;
         }
-        let goes = |name: &Name, of: &BTreeMap<String, String>| {
+        let goes = |name: &Name, actual: &BTreeMap<String, String>| {
             let has =
-                |(key, value): (&String, &String)| of.get(key).is_some_and(|v| is_same(v, value));
+                |(key, value): (&String, &String)| actual.get(key).is_some_and(|v| is_same(v, value));
             !listed.contains(name) && labels.iter().all(has)
         };
-        let on = self.input.on;
-        let monitors = on.monitors.values();
+        let current = self.input.on;
+        let monitors = current.monitors.values();
         let monitors = monitors.filter(|m| goes(&m.spec.name, &m.spec.labels));
         self.out.gone.extend(monitors.cloned());
-        let heartbeats = on.heartbeats.values();
+        let heartbeats = current.heartbeats.values();
         let heartbeats = heartbeats.filter(|h| goes(&h.spec.name, &h.spec.labels));
         self.out.gone_heartbeats.extend(heartbeats.cloned());
     }
 }
 
-/// What of the other kind has this name.
-fn other_kind(on: &Configuration, kind: Object, name: &Name) -> Option<Object> {
+/// The type of the stored object with this name, if it differs from `kind`.
+fn other_kind(current: &Configuration, kind: Object, name: &Name) -> Option<Object> {
     match kind {
-        Object::Heartbeat => on.monitors.contains_key(name).then_some(Object::Monitor),
-        _ => on
+        Object::Heartbeat => current.monitors.contains_key(name).then_some(Object::Monitor),
+        _ => current
             .heartbeats
             .contains_key(name)
             .then_some(Object::Heartbeat),

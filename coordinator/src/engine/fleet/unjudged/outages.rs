@@ -30,7 +30,7 @@ const OPENED_MAX: usize = 50;
 /// Monitors share an incident only if they have the same severity, recipients and escalation routes.
 type Audience = (Severity, BTreeSet<ChannelId>, BTreeSet<RouteId>);
 
-/// What one project's review is about.
+/// The inputs of one project's review.
 struct Review {
     project: Arc<ProjectState>,
     active: Vec<Arc<Incident>>,
@@ -234,7 +234,8 @@ impl ProjectFleet<'_> {
         Arc::new(outage_escalation::routing(&specs, &routing))
     }
 
-    /// The row with a later time, if it belongs to an outage whose monitors are silenced or recovering.
+    /// The rescheduled outbox entry, if it belongs to an outage whose monitors are silenced or
+    /// recovering.
     pub(in crate::engine::fleet) fn postponed(
         &mut self,
         row: &Row,

@@ -1,4 +1,4 @@
-//! Own downtime, and clocks that are set, at awkward moments.
+//! Edge cases of coordinator downtime and wall clock changes.
 
 use vigilmon_common::heartbeat::GAP_MAX;
 

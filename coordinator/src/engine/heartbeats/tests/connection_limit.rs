@@ -1,5 +1,4 @@
-//! Pings that wait in unread connections: while the connection limit is reached, or the process
-//! stood still.
+//! Pings that wait in unread connections, at the connection limit or after a process stall.
 
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::incident::{Incident, Subject};

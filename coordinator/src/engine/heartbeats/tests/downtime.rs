@@ -1,4 +1,5 @@
-//! Our own downtime: a ping that may be missing through it is no alarm, and is said.
+//! A ping that may have been lost to coordinator downtime is reported, but triggers no heartbeat
+//! alert.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What people do: commands on heartbeats and actions on their incidents.
+//! User commands on heartbeats and manual actions on their incidents.
 
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::incident::Subject;

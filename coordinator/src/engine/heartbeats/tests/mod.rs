@@ -1,4 +1,4 @@
-//! The heartbeat owner within a whole engine, on stores in memory and a clock set by hand.
+//! The heartbeat owner in a complete engine, with in-memory stores and a manual clock.
 
 mod clocks;
 mod connection_limit;

@@ -1,4 +1,4 @@
-//! What is kept of pings: their numbers, bodies and counts.
+//! Storage of pings: their numbers, bodies and counts.
 
 use bytes::Bytes;
 use vigilmon_common::heartbeat::{BODIES_KEPT, RUNS_MAX, STORED_A_SECOND, Signal, View};

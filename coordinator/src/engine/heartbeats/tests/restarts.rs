@@ -1,4 +1,4 @@
-//! What outlives a stop, and a kill at any point.
+//! Heartbeat state across graceful restarts, crashes and restores.
 
 use super::*;
 use crate::engine::testkit::{Ends, Scene, every, secs};

@@ -1,4 +1,4 @@
-//! Slugs: whose they are, and that none changes hands.
+//! Resolution and uniqueness of heartbeat slugs.
 
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::name::Name;

@@ -1,4 +1,4 @@
-//! Results that agents bring, live and by backfill.
+//! Live and backfilled results from agents.
 
 use super::*;
 

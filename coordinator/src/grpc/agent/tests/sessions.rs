@@ -1,4 +1,4 @@
-//! Sessions: who gets one, what it is told, and how it ends.
+//! Admission, assignment updates and termination of agent sessions.
 
 use super::*;
 

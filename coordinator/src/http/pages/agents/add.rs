@@ -76,7 +76,7 @@ impl AddPage {
     }
 }
 
-/// What only the first view of a new token's page shows.
+/// The setup instructions, shown only on the first view of a new token's page.
 pub(in crate::http::pages) struct Instructions {
     token: String,
     docker: String,

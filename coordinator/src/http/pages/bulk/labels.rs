@@ -25,8 +25,8 @@ pub(super) struct LabelEdit {
 impl LabelEdit {
     /// Reads the form. The new labels are validated once, on `sample`, so that a typo is not
     /// reported for every monitor.
-    pub(super) async fn read(ctx: &Editor, given: &Given, sample: MonitorId) -> api::Result<Self> {
-        let (lines, remove) = (given.lines(FIELD), given.lines("remove"));
+    pub(super) async fn read(ctx: &Editor, values: &Given, sample: MonitorId) -> api::Result<Self> {
+        let (lines, remove) = (values.lines(FIELD), values.lines("remove"));
         let (mut spec, mut problems) = (v1::MonitorSpec::default(), Problems::none());
         if lines.is_empty() && remove.is_empty() {
             let remedy = "enter a label such as env=prod, or select a label to remove";
@@ -81,12 +81,12 @@ pub(super) struct Removable {
     pub(super) is_checked: bool,
 }
 
-pub(super) fn removable(monitors: &[Arc<Monitor>], given: &Given) -> Vec<Removable> {
+pub(super) fn removable(monitors: &[Arc<Monitor>], values: &Given) -> Vec<Removable> {
     let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
     for key in monitors.iter().flat_map(|it| it.spec.labels.keys()) {
         *counts.entry(key).or_default() += 1;
     }
-    let checked = given.lines("remove");
+    let checked = values.lines("remove");
     let removable = counts.into_iter().map(|(key, monitors)| Removable {
         key: key.clone(),
         monitors,

@@ -1,5 +1,5 @@
-//! The form of a channel, for a new one or one that is edited. Where it leads is a secret: it is shown as `…`, and
-//! stays when that comes back. A signing secret that was made is shown once.
+//! The form that creates or edits a channel. A secret URL is shown as `…`, and submitting that
+//! keeps the stored value. A generated signing secret is shown once.
 
 use std::sync::LazyLock;
 
@@ -121,7 +121,7 @@ pub(crate) async fn new(
     }
 }
 
-/// Saves a new one.
+/// Creates a channel.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -133,14 +133,14 @@ pub(crate) async fn add(
         return Ok(unknown("channel type"));
     };
     let asking = asking(&pages, &ctx, wanted, kind, None);
-    let mut given = Given::sent(sent);
-    if given.take("do").as_deref() == Some(FILL) {
-        return Ok(asking.answer(&given, &Problems::none()));
+    let mut values = Given::sent(sent);
+    if values.take("do").as_deref() == Some(FILL) {
+        return Ok(asking.answer(&values, &Problems::none()));
     }
-    take(asking, None, given).await
+    take(asking, None, values).await
 }
 
-/// The form, filled with what a channel is.
+/// The form, filled with a channel's settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -151,7 +151,7 @@ pub(crate) async fn edit(
     Ok(asking(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel)).begin())
 }
 
-/// Saves what was edited, unless somebody else saved it meanwhile.
+/// Saves an edit, unless the channel was modified concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -164,7 +164,7 @@ pub(crate) async fn save(
     take(asking, Some(channel), Given::sent(sent)).await
 }
 
-/// The form of a new channel, or of a stored one.
+/// The form for a new or stored channel.
 fn asking<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
@@ -208,7 +208,7 @@ fn stored(channel: &Channel) -> Stored<v1::Channel> {
     Stored {
         id: channel.id.to_string(),
         name: channel.name.to_string(),
-        // Secrets masked, its fallback by id.
+        // Secrets are masked, and the fallback is an ID.
         message: channel_to_wire(channel, "", &|_| None),
         version: channel.version,
         page: path(channel.id),
@@ -217,30 +217,30 @@ fn stored(channel: &Channel) -> Stored<v1::Channel> {
 }
 
 async fn take(
-    asking: Asking<'_, v1::Channel>,
+    form_request: Asking<'_, v1::Channel>,
     edited: Option<Channel>,
-    given: Given,
+    values: Given,
 ) -> PageResult {
     // Saving a disabled channel enables it again.
     if edited
         .as_ref()
         .is_some_and(|channel| channel.disabled.is_none())
-        && let Some(response) = asking.skip_untouched(&given)
+        && let Some(response) = form_request.skip_untouched(&values)
     {
         return Ok(response);
     }
     let mut problems = Problems::none();
-    let channel = asking.read(&given, &mut problems);
-    if problems.is_empty() && asking.is_late(&given) {
-        return asking.too_late(given, &channel);
+    let channel = form_request.read(&values, &mut problems);
+    if problems.is_empty() && form_request.is_late(&values) {
+        return form_request.too_late(values, &channel);
     }
     let named = v1::Channel {
-        name: given.one("name").trim().to_owned(),
-        etag: version(&given).to_string(),
+        name: values.one("name").trim().to_owned(),
+        etag: version(&values).to_string(),
         ..channel.clone()
     };
-    let (ctx, named) = (asking.ctx, Some(named));
-    let saved = if let Some(r#ref) = asking.edited_id() {
+    let (ctx, named) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
         // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
         let paths = ["name", "service", "fallback", "time_zone"]
             .map(str::to_owned)
@@ -257,18 +257,18 @@ async fn take(
         submit(ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => Ok(after_save(&asking, edited.as_ref(), saved)),
-        Err(error) => asking.refused(given, &channel, error),
+        Ok(saved) => Ok(after_save(&form_request, edited.as_ref(), saved)),
+        Err(error) => form_request.refused(values, &channel, error),
     }
 }
 
 /// Redirects to the channel, unless there is a generated secret or a warning to show.
 fn after_save(
-    asking: &Asking<'_, v1::Channel>,
+    form_request: &Asking<'_, v1::Channel>,
     former: Option<&Channel>,
     saved: v1::Channel,
 ) -> Response {
-    let frame = |title| Frame::new(asking.pages, asking.ctx, "alerts", title);
+    let frame = |title| Frame::new(form_request.pages, form_request.ctx, "alerts", title);
     let (path, name) = (path(&saved.id), saved.name);
     if let Some(v1::channel::Kind::Webhook(webhook)) = saved.kind
         && !webhook.secret.is_empty()
@@ -281,11 +281,11 @@ fn after_save(
             name,
             secret,
         };
-        return asking.wanted.answer(&page.frame, &page, &page.as_main());
+        return form_request.wanted.answer(&page.frame, &page, &page.as_main());
     }
     let warning = former.and_then(|former| {
-        let current = api::channel::find(asking.ctx, &saved.id).ok()?;
-        api::channel::stranded_alerts_warning(asking.ctx, former, &current)
+        let current = api::channel::find(form_request.ctx, &saved.id).ok()?;
+        api::channel::stranded_alerts_warning(form_request.ctx, former, &current)
     });
     let Some(warning) = warning else {
         return see_other(&path);
@@ -297,5 +297,5 @@ fn after_save(
         name,
         warning,
     };
-    asking.wanted.answer(&page.frame, &page, &page.as_main())
+    form_request.wanted.answer(&page.frame, &page, &page.as_main())
 }

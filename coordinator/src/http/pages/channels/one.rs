@@ -1,4 +1,4 @@
-//! A channel: where it leads, what became of its messages, and what editors do to it.
+//! A channel's page, with its destination, delivery history, and test and remove actions.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::http::pages::monitor::actions::Sure;
 use crate::http::pages::system_incidents::SystemIncidents;
 use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed, unknown};
 
-/// Attempts that are shown.
+/// The number of delivery attempts shown.
 const ATTEMPTS: usize = 50;
-/// Names of what leads to it that are listed.
+/// Maximum number of listed objects that refer to the channel.
 const USERS_MAX: usize = 20;
-/// How long a page waits for the first attempt at a test message; requests may take ten seconds.
+/// How long to wait for a test notification's first attempt. Below the 10 s request timeout.
 const FIRST_WITHIN: Duration = Duration::from_secs(8);
 
 struct Delivery {
@@ -36,14 +36,14 @@ struct ChannelPage {
     row: Row,
     settings: Vec<(&'static str, String)>,
     time_zone: String,
-    /// What names it, and how many more do.
+    /// The objects that refer to the channel, and the number of unlisted ones.
     users: (Vec<String>, usize),
-    /// Whether every channel hears of everything.
+    /// Without routes, every channel receives every notification.
     has_no_routes: bool,
     deliveries: Vec<Delivery>,
 }
 
-/// Its page, by id or name.
+/// Shows a channel by ID or name.
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
@@ -135,11 +135,11 @@ fn what(subject: &str, event: &str) -> String {
     if subject.is_empty() { event } else { subject }.to_owned()
 }
 
-/// Somebody does something to a channel.
+/// Tests or removes a channel.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(given): Form<Sure>,
+    Form(confirmation): Form<Sure>,
 ) -> PageResult {
     let id = api::channel::find(&ctx, &reference)?.id;
     let r#ref = id.to_string();
@@ -150,7 +150,7 @@ pub(crate) async fn act(
                 .await?;
             see_other(&path(id))
         }
-        "remove" if !given.is_given() => unconfirmed("channel"),
+        "remove" if !confirmation.is_given() => unconfirmed("channel"),
         "remove" => {
             api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
             see_other(LIST)

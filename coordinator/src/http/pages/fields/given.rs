@@ -1,7 +1,7 @@
-//! What the fields of a form hold: as a browser sent it, or as they are filled.
+//! The values of a form's fields, either submitted or prefilled.
 //!
-//! A field is sent under the path of its key. A list has a line for each text; texts that have several lines
-//! themselves, which only other clients make, are fields of their own.
+//! A field's name is its key's path. A list has one entry per line. Multiline entries, which only
+//! other clients can create, get separate fields.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,25 @@ use vigilmon_proto::keys::{Key, ValueType};
 
 use super::Way;
 
-/// What the browser sends: a name may come more than once.
+/// A submitted form. A name may occur more than once.
 pub(crate) type Sent = Form<Vec<(String, String)>>;
 
-/// The texts of the fields. Secrets may be among them.
+/// Field values by name. They may include secrets.
 #[derive(Clone, Default)]
 pub(crate) struct Given(BTreeMap<String, Vec<String>>);
 
 impl Given {
-    /// What a browser sent. It writes the line ends of texts in one way of its own.
+    /// Collects the submitted fields and normalizes their line endings.
     pub(crate) fn sent(pairs: Vec<(String, String)>) -> Self {
-        let mut given = Self::default();
+        let mut values = Self::default();
         for (name, value) in pairs {
-            let texts = given.0.entry(name).or_default();
+            let texts = values.0.entry(name).or_default();
             texts.push(with_plain_line_ends(&value));
         }
-        given
+        values
     }
 
-    /// The only text of a field; empty without one.
+    /// The first value of a field, or an empty string.
     pub(crate) fn one(&self, name: &str) -> &str {
         self.all(name).first().map_or("", String::as_str)
     }
@@ -41,7 +41,7 @@ impl Given {
         self.0.insert(name.to_owned(), vec![text.into()]);
     }
 
-    /// Takes out what a button says.
+    /// Removes a field, such as a button, and returns its first value.
     pub(crate) fn take(&mut self, name: &str) -> Option<String> {
         self.0.remove(name)?.into_iter().next()
     }
@@ -60,7 +60,7 @@ impl Given {
         self.0.values().flatten().all(String::is_empty)
     }
 
-    /// The lines of a field that has one text in each.
+    /// The entries of a list field.
     pub(crate) fn lines(&self, path: &str) -> Vec<String> {
         let lines = self.all(path).iter().flat_map(|text| text.lines());
         let lines = lines.filter(|line| !line.trim().is_empty());
@@ -69,7 +69,7 @@ impl Given {
         lines.map(str::to_owned).chain(whole).collect()
     }
 
-    /// Fills a field that has one text in each line.
+    /// Sets the entries of a list field.
     pub(crate) fn set_lines(&mut self, path: &str, texts: Vec<String>) {
         let needs_own = |text: &String| text.contains(['\n', '\r']) || text.trim().is_empty();
         let (own, lines): (Vec<_>, Vec<_>) = texts.into_iter().partition(needs_own);
@@ -77,8 +77,8 @@ impl Given {
         self.0.insert(whole(path), own);
     }
 
-    pub(super) fn fill(&mut self, path: &str, way: Way, texts: Vec<String>) {
-        match way {
+    pub(super) fn fill(&mut self, path: &str, widget: Way, texts: Vec<String>) {
+        match widget {
             _ if texts.is_empty() => {}
             Way::Line => self.set(path, texts.join(", ")),
             Way::Lines => self.set_lines(path, texts),
@@ -94,7 +94,7 @@ impl Given {
         }
     }
 
-    /// After how long, and whom, as it was typed; rows that nothing stands in are left out.
+    /// The unparsed delay and channels of each escalation step. Empty rows are omitted.
     pub(super) fn steps(&self, path: &str) -> Vec<(String, String)> {
         let after = self.all(&format!("{path}.after")).iter();
         let to = self.all(&format!("{path}.to")).iter();
@@ -104,9 +104,9 @@ impl Given {
         steps.filter(is_used).collect()
     }
 
-    /// The texts that a key reads.
-    pub(super) fn texts<M>(&self, path: &str, way: Way, key: &Key<M>) -> Vec<String> {
-        match way {
+    /// The values for `key` to parse.
+    pub(super) fn texts<M>(&self, path: &str, widget: Way, key: &Key<M>) -> Vec<String> {
+        match widget {
             Way::Lines => self.lines(path),
             Way::Steps => {
                 let steps = self.steps(path).into_iter();
@@ -131,7 +131,7 @@ impl Given {
     }
 }
 
-/// Where the texts of a list are that have several lines.
+/// The name of the fields that hold a list's multiline entries.
 pub(super) fn whole(path: &str) -> String {
     format!("{path}.whole")
 }

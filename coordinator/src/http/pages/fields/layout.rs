@@ -1,52 +1,52 @@
-//! How the keys of a form look, and in which order they come.
+//! The appearance and order of a form's fields.
 
 /// The groups of a form. The first is always open and has no title.
 pub(crate) struct Layout {
     pub(crate) groups: &'static [Group],
 }
 
-/// Keys that belong together.
+/// A section of related fields.
 #[derive(Clone, Copy)]
 pub(crate) struct Group {
     pub(crate) title: &'static str,
     pub(crate) looks: &'static [Look],
 }
 
-/// How the field of a key looks.
+/// The presentation of one key's field.
 #[derive(Clone, Copy)]
 pub(crate) struct Look {
-    /// The key, by the path that problems name: `http.url`.
+    /// The key's path as used in validation errors, such as `http.url`.
     pub(crate) path: &'static str,
     pub(crate) label: &'static str,
-    /// An example; without one, the default.
+    /// An example value. If empty, the default is shown.
     pub(crate) like: &'static str,
-    /// What the key's own help says where it is absent.
+    /// Overrides the key's help text.
     pub(crate) hint: Option<&'static str>,
     pub(crate) values: Values,
-    /// What people call its words, where that is something else.
+    /// Labels for options that are not displayed as their value.
     pub(crate) called: &'static [(&'static str, &'static str)],
-    /// The field that a script makes a name of, while none is typed.
+    /// The field from which a script derives this value until the user types one.
     pub(crate) made_of: &'static str,
-    /// Whether two such fields stand side by side.
+    /// Whether the field is half-width.
     pub(crate) short: bool,
     /// The case for which the field is shown. Empty if it is always shown.
     pub(crate) case: &'static str,
 }
 
-/// What the values of a key are, where the key does not say it.
+/// Refines the input for a key beyond its value type.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Values {
-    /// As the key says.
+    /// Determined by the key's value type.
     OfKey,
     Channels,
-    /// Names of monitors and heartbeats, perhaps with more around them.
+    /// Entries that contain the name of a monitor or heartbeat.
     Watched,
     Colour,
     /// A secret that is never displayed.
     Password,
     /// Text that may have several lines.
     Multiline,
-    /// One of the texts in `called`.
+    /// One of the values in `option_labels`.
     Choices,
     /// Any text, with these suggestions.
     Suggested(&'static [&'static str]),

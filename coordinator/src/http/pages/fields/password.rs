@@ -16,8 +16,8 @@ pub(super) struct PasswordInput {
 }
 
 impl PasswordInput {
-    pub(super) fn of(given: &Given, path: &str) -> Self {
-        let (text, is_removed) = (given.one(path), given.removes_password(path));
+    pub(super) fn of(values: &Given, path: &str) -> Self {
+        let (text, is_removed) = (values.one(path), values.removes_password(path));
         Self {
             is_stored: text == MASK || is_removed,
             is_removed,

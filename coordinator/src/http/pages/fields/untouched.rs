@@ -18,12 +18,12 @@ impl<M: Default + 'static> Form<M> {
     }
 
     pub(super) fn is_field_untouched(&self, leaf: &Leaf<M>, sent: &Given, filled: &Given) -> bool {
-        let way = Way::of(leaf.key, self.layout.look(&leaf.path));
-        let submitted = |given: &Given| {
-            let texts = given.texts(&leaf.path, way, leaf.key).into_iter();
+        let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
+        let submitted = |values: &Given| {
+            let texts = values.texts(&leaf.path, widget, leaf.key).into_iter();
             let texts = texts.map(|text| with_plain_line_ends(&text).replace('\0', "\u{fffd}"));
             let mut texts: Vec<String> = texts.collect();
-            match way {
+            match widget {
                 Way::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
                 Way::Several => texts.sort(),
                 Way::One => texts.retain(|text| text != (leaf.key.default)(&M::default())),

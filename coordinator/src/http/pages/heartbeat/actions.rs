@@ -13,7 +13,7 @@ use super::super::silences::silence_for_an_hour;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
 use crate::api::{self, Editor};
 
-/// What a form of the page sends.
+/// The fields of the page's action forms.
 #[derive(Deserialize)]
 pub(crate) struct OperatorAction {
     #[serde(default)]
@@ -22,11 +22,11 @@ pub(crate) struct OperatorAction {
     sure: String,
 }
 
-/// Somebody does something to a heartbeat.
+/// Performs the action in the path.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(given): Form<OperatorAction>,
+    Form(form): Form<OperatorAction>,
 ) -> PageResult {
     let heartbeat = ctx.heartbeat(&reference)?;
     let r#ref = heartbeat.id.to_string();
@@ -40,13 +40,13 @@ pub(crate) async fn act(
             return Ok(see_other(&path(heartbeat.id)));
         }
         "rotate" => {
-            let overlap = Some(given.overlap.trim()).filter(|text| !text.is_empty());
+            let overlap = Some(form.overlap.trim()).filter(|text| !text.is_empty());
             let Ok(overlap) = overlap.map(duration::parse).transpose() else {
                 return Ok(unprocessable("The overlap is not a valid duration."));
             };
-            let is_good = |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
-            let ends_both = overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_good);
-            if ends_both && given.sure != "yes" {
+            let is_in_overlap = |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
+            let revokes_both = overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_in_overlap);
+            if revokes_both && form.sure != "yes" {
                 return Ok(unprocessable(
                     "Select the confirmation checkbox to revoke both ping URLs.",
                 ));
@@ -55,7 +55,7 @@ pub(crate) async fn act(
             let request = request!(RotateTokenRequest { r#ref, overlap });
             api::heartbeat::rotate_token(&ctx, request).await?
         }
-        "remove" if given.sure != "yes" => return Ok(unconfirmed("heartbeat")),
+        "remove" if form.sure != "yes" => return Ok(unconfirmed("heartbeat")),
         "remove" => {
             api::heartbeat::delete(&ctx, request!(DeleteHeartbeatRequest { r#ref })).await?;
             return Ok(see_other("/heartbeats"));

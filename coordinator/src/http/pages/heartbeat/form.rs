@@ -76,59 +76,59 @@ static EDIT: Layout = layout!("", SCHEDULE_HINT);
 static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
 
 /// The empty form.
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
-    asking(&pages, &ctx, wanted, None).begin()
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
+    asking(&pages, &ctx, render_mode, None).begin()
 }
 
 /// Creates a heartbeat and redirects to its page, which shows the ping URL.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Posted(sent): Sent,
 ) -> PageResult {
-    handle_form(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
+    handle_form(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
 }
 
 /// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
     let stored = load(&ctx, &reference)?;
-    let asking = asking(&pages, &ctx, wanted, Some(stored));
-    let mut given = Given::default();
+    let asking = asking(&pages, &ctx, render_mode, Some(stored));
+    let mut values = Given::default();
     if let About::Edited(stored) = &asking.about {
-        given = asking.filled(stored);
-        select_schedule(&asking.form, &stored.message, &mut given);
+        values = asking.filled(stored);
+        select_schedule(&asking.form, &stored.message, &mut values);
     }
-    Ok(asking.answer(&given, &Problems::none()))
+    Ok(asking.answer(&values, &Problems::none()))
 }
 
 /// Updates a heartbeat, unless someone else changed it in the meantime.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
     handle_form(asking, Given::sent(sent)).await
 }
 
 fn asking<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     edited: Option<Stored<v1::HeartbeatSpec>>,
 ) -> Asking<'a, v1::HeartbeatSpec> {
     Asking {
         pages,
         ctx,
-        wanted,
+        wanted: render_mode,
         here: "heartbeats",
         list: Link::to("/heartbeats", "Heartbeats"),
         can_try: false,
@@ -172,29 +172,29 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::HeartbeatSpec>>
     })
 }
 
-async fn handle_form(asking: Asking<'_, v1::HeartbeatSpec>, given: Given) -> PageResult {
-    let stored = match &asking.about {
+async fn handle_form(form_request: Asking<'_, v1::HeartbeatSpec>, values: Given) -> PageResult {
+    let stored = match &form_request.about {
         About::Edited(stored) => Some(&stored.message),
         About::New { .. } => None,
     };
     let mut problems = Problems::none();
-    let spec = read(&asking.form, given.clone(), stored, &mut problems);
+    let spec = read(&form_request.form, values.clone(), stored, &mut problems);
     let heartbeat = Some(v1::Heartbeat {
-        name: asking.name(&given, &mut problems),
-        etag: version(&given).to_string(),
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
         spec: Some(spec.clone().with_explicit_annotations()),
         ..Default::default()
     });
-    let saved = if let Some(r#ref) = asking.edited_id() {
+    let saved = if let Some(r#ref) = form_request.edited_id() {
         let request = request!(UpdateHeartbeatRequest { r#ref, heartbeat });
-        submit(asking.ctx, problems, request, validate_update, update).await
+        submit(form_request.ctx, problems, request, validate_update, update).await
     } else {
         let request = request!(CreateHeartbeatRequest { heartbeat });
-        submit(asking.ctx, problems, request, validate_create, create).await
+        submit(form_request.ctx, problems, request, validate_create, create).await
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => asking.refused(given, &spec, error),
+        Err(error) => form_request.refused(values, &spec, error),
     }
 }
 

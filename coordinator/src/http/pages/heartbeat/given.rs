@@ -18,15 +18,15 @@ const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);
 pub(super) fn select_schedule(
     form: &Form<HeartbeatSpec>,
     stored: &HeartbeatSpec,
-    given: &mut Given,
+    values: &mut Given,
 ) {
     if matches!(stored.schedule, Some(Schedule::Cron(_))) {
-        given.set("kind", "cron");
+        values.set("kind", "cron");
         for key in ["tz", "grace"]
             .into_iter()
             .filter_map(|name| form.table.key(name))
         {
-            given.set(key.name, key.texts(stored).concat());
+            values.set(key.name, key.texts(stored).concat());
         }
     }
 }
@@ -34,23 +34,23 @@ pub(super) fn select_schedule(
 /// Reads the form, ignoring the fields of the kind of schedule that is not selected.
 pub(super) fn read(
     form: &Form<HeartbeatSpec>,
-    mut given: Given,
+    mut values: Given,
     stored: Option<&HeartbeatSpec>,
     problems: &mut Problems,
 ) -> HeartbeatSpec {
-    if given.one("kind") == "cron" {
-        given.take("every");
-        if given.one("tz").trim().is_empty() {
-            given.set("tz", TIME_ZONE_DEFAULT);
+    if values.one("kind") == "cron" {
+        values.take("every");
+        if values.one("tz").trim().is_empty() {
+            values.set("tz", TIME_ZONE_DEFAULT);
         }
     } else {
-        given.take("cron");
-        given.take("tz");
-        if given.one("every").trim().is_empty() {
+        values.take("cron");
+        values.take("tz");
+        if values.one("every").trim().is_empty() {
             problems.add("every", "an interval is required", "use 5m, 25h or 7d");
         }
     }
-    let mut spec = form.read(&given, stored, problems);
+    let mut spec = form.read(&values, stored, problems);
     let placeholder = Schedule::Every(convert::duration(PLACEHOLDER_INTERVAL));
     spec.schedule.get_or_insert(placeholder);
     spec

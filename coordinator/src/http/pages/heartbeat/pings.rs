@@ -1,4 +1,4 @@
-//! The last pings of a heartbeat: drawn, listed, and with what came along.
+//! The chart and list of a heartbeat's recent pings, and their request bodies.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::api::Viewer;
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
 const EXCERPT: usize = 2000;
-/// Bytes of a body that are no text, shown in hexadecimal.
+/// How many bytes of a binary body are shown in hexadecimal.
 const HEX: usize = 64;
-/// How high a ping is drawn that ends no run.
+/// The relative bar height of a ping that ends no run.
 const PLAIN: f64 = 0.55;
 
 /// A ping in the list.
@@ -29,24 +29,23 @@ pub(super) struct PingRow {
     pub(super) class: &'static str,
     pub(super) word: String,
     pub(super) at: When,
-    /// How long the run took that it ended.
+    /// The duration of the run that this ping ended.
     pub(super) run: Option<String>,
     pub(super) never_finished: bool,
-    /// How many it stands for, where more than one.
+    /// The number of aggregated pings, if more than one.
     pub(super) count: Option<u32>,
     pub(super) rid: String,
     pub(super) by: String,
     pub(super) agent: String,
-    /// How much came along; empty: nothing.
+    /// The body size. Empty if there was no body.
     pub(super) size: String,
     pub(super) body: Option<Shown>,
 }
 
-/// A body as the page shows it.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Shown {
     pub(super) text: String,
-    /// Whether there is more than is shown.
+    /// Whether the body is truncated.
     pub(super) more: bool,
 }
 
@@ -80,7 +79,7 @@ fn class(signal: Signal, mark: &Mark) -> &'static str {
     }
 }
 
-/// How much came with a ping, and how much of it is left.
+/// Describes the received and stored sizes of a ping's body.
 fn size(ping: &Ping, body: Option<&Bytes>) -> String {
     let bytes = |count: u64| counted(count, "byte");
     match (ping.body_size, body) {
@@ -97,7 +96,7 @@ fn size(ping: &Ping, body: Option<&Bytes>) -> String {
     }
 }
 
-/// The text of a body whose end may have been cut off within a character; `None` if it is none.
+/// Decodes a body that may be truncated in the middle of a character. `None` if it is binary.
 fn text(body: &[u8]) -> Option<&str> {
     let text = match std::str::from_utf8(body) {
         Ok(text) => text,
@@ -135,7 +134,7 @@ fn shown(body: &[u8]) -> Shown {
     }
 }
 
-/// Control characters as their pictures: colours of terminals arrive as such.
+/// Replaces control characters, such as those in terminal color codes, with visible symbols.
 fn visible(c: char) -> char {
     match c {
         '\n' | '\t' => c,
@@ -146,8 +145,8 @@ fn visible(c: char) -> char {
     }
 }
 
-/// The pings as a line of marks, as high as their runs took. A start stands for itself only while
-/// its run is open or was never finished: else its end shows how long it took.
+/// Draws the pings as bars whose height is the run time. A start ping gets a bar only if its run is
+/// open or never finished. Otherwise the closing ping represents the run.
 pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
     let longest = marks.iter().filter_map(|mark| mark.run).max();
     let longest = longest.unwrap_or(Duration::ZERO);
@@ -184,7 +183,7 @@ pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
     Bars::drawn(all, label)
 }
 
-/// All that is kept of a body, as it came: a text to look at, else bytes to save.
+/// Serves the stored body unchanged: text inline, binary data as a download.
 pub(crate) async fn body(
     State(pages): State<Pages>,
     ctx: Viewer,

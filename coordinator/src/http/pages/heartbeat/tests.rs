@@ -1,4 +1,4 @@
-//! What the page of a heartbeat shows, and to whom.
+//! The content of the heartbeat page for each role.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -9,7 +9,7 @@ use crate::api::{self, Editor};
 use crate::http::pages::silences::silence_for_an_hour;
 use crate::http::pages::{PageResult, see_other, unconfirmed, unknown};
 
-/// What a form of the page sends.
+/// The confirmation checkbox of a delete form.
 #[derive(Deserialize)]
 pub(crate) struct Sure {
     #[serde(default)]
@@ -26,7 +26,7 @@ impl Sure {
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(given): Form<Sure>,
+    Form(form): Form<Sure>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let r#ref = monitor.id.to_string();
@@ -38,7 +38,7 @@ pub(crate) async fn act(
             api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
         }
         "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
-        "remove" if !given.is_given() => return Ok(unconfirmed("monitor")),
+        "remove" if !form.is_given() => return Ok(unconfirmed("monitor")),
         "remove" => {
             api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
             return Ok(see_other("/"));

@@ -1,9 +1,8 @@
-//! The form of a monitor: a new one, one like another, or one that is edited. It can be tried in every region before
-//! it is saved.
+//! The form that creates, duplicates or edits a monitor, and can test it in every region before
+//! saving.
 //!
-//! Stored secrets are shown as `…`. What comes back so stands for the secret of the monitor that the form names: the
-//! edited one, or the one that a new one was made like. It stays for the same host only: who types another URL seldom
-//! means to send it there.
+//! Stored secrets are shown as `…`. Submitting that placeholder keeps the secret of the edited or
+//! duplicated monitor, but only for the same host, so that a changed URL does not leak it.
 
 use std::sync::Arc;
 
@@ -29,15 +28,15 @@ use crate::http::pages::fields::{Form, Given, Sent, title};
 use crate::http::pages::form_page::{About, Asking, FILL, FormPage, Link, Stored, version};
 use crate::http::pages::{PageResult, Pages, Wanted, failed, see_other, unknown};
 
-/// The form of a heartbeat.
+/// The path of the form for a new heartbeat.
 pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
-/// The texts that a body must contain, and what its JSON must say.
+/// The fields for keyword and JSON assertions.
 const CONTAINS: &str = "http.contains";
 const JSON: &str = "http.json";
 /// The value of the button that simulates the policy.
 const PREVIEW: &str = "preview";
 
-/// What is watched, as people choose it: a kind of check, or an HTTP check for the sake of a keyword.
+/// A monitor type as the dashboard offers it: a check type, or an HTTP keyword check.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) struct Sort(&'static str);
 
@@ -52,7 +51,7 @@ impl Sort {
     }
 
     fn named(name: &str) -> Option<Self> {
-        Self::all().find(|sort| sort.0 == name)
+        Self::all().find(|monitor_type| monitor_type.0 == name)
     }
 
     fn of(monitor: &Monitor) -> Self {
@@ -87,17 +86,17 @@ impl Sort {
     }
 }
 
-/// The forms of all that can be watched; `here` is the path of the one that is shown.
-pub(crate) fn kinds(here: &str) -> Vec<Link> {
+/// Links to the forms of all monitor types and heartbeats. `current_path` is marked as current.
+pub(crate) fn kinds(current_path: &str) -> Vec<Link> {
     let link = |group, path: String, name: String| Link {
-        here: path == here,
+        here: path == current_path,
         group,
         ..Link::to(path, name)
     };
     let mut links = Vec::new();
     for family in Family::ALL.map(Family::title) {
-        let sorts = Sort::all().filter(|sort| sort.family() == family);
-        links.extend(sorts.map(|sort| link(family, sort.path(), sort.title())));
+        let types = Sort::all().filter(|monitor_type| monitor_type.family() == family);
+        links.extend(types.map(|monitor_type| link(family, monitor_type.path(), monitor_type.title())));
     }
     let (path, name) = (HEARTBEAT_PATH.to_owned(), "Heartbeat".to_owned());
     links.push(link("Jobs", path, name));
@@ -106,7 +105,7 @@ pub(crate) fn kinds(here: &str) -> Vec<Link> {
 
 /// The monitor that a form takes stored secrets from.
 enum Source {
-    /// A new one is made like it.
+    /// The monitor is being duplicated.
     Like(Arc<Monitor>),
     Edited(Arc<Monitor>),
 }
@@ -123,108 +122,108 @@ impl Source {
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
-    Path(sort): Path<String>,
+    render_mode: Wanted,
+    Path(monitor_type): Path<String>,
 ) -> Response {
-    match Sort::named(&sort) {
-        Some(sort) => asking(&pages, &ctx, wanted, sort, None).begin(),
+    match Sort::named(&monitor_type) {
+        Some(monitor_type) => asking(&pages, &ctx, render_mode, monitor_type, None).begin(),
         None => unknown("check type"),
     }
 }
 
-/// The form for a new one, filled with what another one is.
+/// The form for a new monitor, prefilled from an existing one.
 pub(crate) async fn duplicate(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let like = Source::Like(Arc::clone(&monitor));
-    let asking = asking(&pages, &ctx, wanted, Sort::of(&monitor), Some(&like));
-    let mut given = asking.filled(&stored(&ctx, &monitor));
+    let asking = asking(&pages, &ctx, render_mode, Sort::of(&monitor), Some(&like));
+    let mut values = asking.filled(&stored(&ctx, &monitor));
     let name = format!("{} copy", monitor.spec.name);
     let fits = name.chars().count() <= NAME_MAX;
-    given.set("name", if fits { name } else { String::new() });
-    Ok(asking.answer(&given, &Problems::none()))
+    values.set("name", if fits { name } else { String::new() });
+    Ok(asking.answer(&values, &Problems::none()))
 }
 
-/// Saves a new one, or tries it.
+/// Creates or tests a new monitor.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
-    Path(sort): Path<String>,
+    render_mode: Wanted,
+    Path(monitor_type): Path<String>,
     Posted(sent): Sent,
 ) -> PageResult {
-    let given = Given::sent(sent);
-    let Some(sort) = Sort::named(&sort) else {
+    let values = Given::sent(sent);
+    let Some(monitor_type) = Sort::named(&monitor_type) else {
         return Ok(unknown("check type"));
     };
-    // One that is gone has no secrets to give any more.
-    let like = ctx.monitor(given.one("like")).ok();
+    // If the duplicated monitor was deleted, there are no secrets to copy.
+    let like = ctx.monitor(values.one("like")).ok();
     let like = like.map(Source::Like);
-    let asking = asking(&pages, &ctx, wanted, sort, like.as_ref());
-    take(asking, sort, like, given).await
+    let asking = asking(&pages, &ctx, render_mode, monitor_type, like.as_ref());
+    take(asking, monitor_type, like, values).await
 }
 
-/// The form, filled with what a monitor is.
+/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let sort = Sort::of(&monitor);
-    Ok(asking(&pages, &ctx, wanted, sort, Some(&Source::Edited(monitor))).begin())
+    let monitor_type = Sort::of(&monitor);
+    Ok(asking(&pages, &ctx, render_mode, monitor_type, Some(&Source::Edited(monitor))).begin())
 }
 
-/// Saves what was edited, unless somebody else saved it meanwhile; or tries it.
+/// Tests or saves an edit. A concurrent change causes a conflict.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let sort = Sort::of(&monitor);
+    let monitor_type = Sort::of(&monitor);
     let edited = Source::Edited(monitor);
-    let asking = asking(&pages, &ctx, wanted, sort, Some(&edited));
-    take(asking, sort, Some(edited), Given::sent(sent)).await
+    let asking = asking(&pages, &ctx, render_mode, monitor_type, Some(&edited));
+    take(asking, monitor_type, Some(edited), Given::sent(sent)).await
 }
 
 /// The form of a new monitor, or of a stored one.
 fn asking<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: Wanted,
-    sort: Sort,
+    render_mode: Wanted,
+    monitor_type: Sort,
     source: Option<&Source>,
 ) -> Asking<'a, v1::MonitorSpec> {
     let new = |kinds, like| About::New {
         heading: "New monitor",
-        form: sort.path(),
+        form: monitor_type.path(),
         kinds,
         like,
     };
     Asking {
         pages,
         ctx,
-        wanted,
+        wanted: render_mode,
         here: "monitor",
         list: Link::to("/", "Overview"),
         can_try: true,
         load: |ctx, id| Ok(stored(ctx, &*ctx.monitor(id)?)),
-        form: sort.form(),
+        form: monitor_type.form(),
         about: match source {
             Some(Source::Edited(monitor)) => About::Edited(stored(ctx, monitor)),
             Some(Source::Like(like)) => {
                 let spec = stored(ctx, like).message;
                 new(Vec::new(), Some((like.id.to_string(), spec)))
             }
-            None => new(kinds(&sort.path()), None),
+            None => new(kinds(&monitor_type.path()), None),
         },
     }
 }
@@ -243,76 +242,76 @@ fn stored(ctx: &Viewer, monitor: &Monitor) -> Stored<v1::MonitorSpec> {
     }
 }
 
-/// Does what a button of the form says.
+/// Performs the action of the button that submitted the form.
 async fn take(
-    asking: Asking<'_, v1::MonitorSpec>,
-    sort: Sort,
+    form_request: Asking<'_, v1::MonitorSpec>,
+    monitor_type: Sort,
     source: Option<Source>,
-    mut given: Given,
+    mut values: Given,
 ) -> PageResult {
-    let instead = given.take("instead");
-    if let Some(assertion) = &instead {
-        write_instead(&mut given, assertion);
+    let suggestion = values.take("instead");
+    if let Some(assertion) = &suggestion {
+        write_instead(&mut values, assertion);
     }
-    let button = given.take("do");
+    let button = values.take("do");
     if button.as_deref() == Some(FILL) {
-        return Ok(asking.answer(&given, &Problems::none()));
+        return Ok(form_request.answer(&values, &Problems::none()));
     }
-    let tries = button.is_some() || instead.is_some();
-    if !tries && let Some(response) = asking.skip_untouched(&given) {
+    let is_test = button.is_some() || suggestion.is_some();
+    if !is_test && let Some(response) = form_request.skip_untouched(&values) {
         return Ok(response);
     }
 
     let mut problems = Problems::none();
-    let spec = asking.read(&given, &mut problems);
+    let spec = form_request.read(&values, &mut problems);
     // An empty field must not keep the value of the monitor that the secrets come from.
     let complete = spec.clone().with_explicit_defaults();
-    if !tries && problems.is_empty() && asking.is_late(&given) {
-        return asking.too_late(given, &spec);
+    if !is_test && problems.is_empty() && form_request.is_late(&values) {
+        return form_request.too_late(values, &spec);
     }
     let is_edit = matches!(source, Some(Source::Edited(_)));
-    if sort == Sort::KEYWORD && !is_edit && !looks_at_body(&given) {
+    if monitor_type == Sort::KEYWORD && !is_edit && !looks_at_body(&values) {
         let remedy = "enter the exact text that the body must contain, or select HTTP above";
         problems.add(CONTAINS, "a keyword is required", remedy);
     }
-    let name = match given.one("name").trim() {
-        "" if tries => api::monitor::INLINE_CHECK_NAME,
+    let name = match values.one("name").trim() {
+        "" if is_test => api::monitor::INLINE_CHECK_NAME,
         name => name,
     };
     let source = source.as_ref().map(|source| &**source.monitor());
     // Unlike an update through the API, this rejects moved secrets for admins too.
-    let validated = api::monitor::validate_from(asking.ctx, name, &complete, source);
+    let validated = api::monitor::validate_from(form_request.ctx, name, &complete, source);
     let response = match api::combine_problems(problems, validated) {
         Ok(()) if is_edit && button.as_deref() == Some(PREVIEW) => {
-            Box::pin(preview(&asking, &given, &complete)).await
+            Box::pin(preview(&form_request, &values, &complete)).await
         }
-        Ok(()) if tries => try_it(&asking, &given, complete, source),
-        Ok(()) => submit(&asking, &given, complete, source).await,
+        Ok(()) if is_test => try_it(&form_request, &values, complete, source),
+        Ok(()) => submit(&form_request, &values, complete, source).await,
         Err(error) => Err(error),
     };
-    response.or_else(|error| asking.refused(given, &spec, error))
+    response.or_else(|error| form_request.refused(values, &spec, error))
 }
 
 async fn submit(
-    asking: &Asking<'_, v1::MonitorSpec>,
-    given: &Given,
+    form_request: &Asking<'_, v1::MonitorSpec>,
+    values: &Given,
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
     let monitor = Some(v1::Monitor {
-        name: given.one("name").trim().to_owned(),
-        etag: version(given).to_string(),
+        name: values.one("name").trim().to_owned(),
+        etag: version(values).to_string(),
         spec: Some(spec),
         ..Default::default()
     });
-    let saved = match asking.edited_id() {
+    let saved = match form_request.edited_id() {
         Some(r#ref) => {
             let request = request!(UpdateMonitorRequest { r#ref, monitor });
-            Box::pin(api::monitor::update(asking.ctx, request)).await?
+            Box::pin(api::monitor::update(form_request.ctx, request)).await?
         }
         None => {
             let request = request!(CreateMonitorRequest { monitor });
-            Box::pin(api::monitor::create_from(asking.ctx, request, source)).await?
+            Box::pin(api::monitor::create_from(form_request.ctx, request, source)).await?
         }
     };
     Ok(see_other(&path(saved.id)))
@@ -320,33 +319,33 @@ async fn submit(
 
 /// The form with each region's result next to it.
 fn try_it(
-    asking: &Asking<'_, v1::MonitorSpec>,
-    given: &Given,
+    form_request: &Asking<'_, v1::MonitorSpec>,
+    values: &Given,
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
     let request = request!(CheckMonitorRequest {
         target: Some(v1::check_monitor_request::Target::Spec(spec))
     });
-    let rows = api::monitor::check_from(asking.ctx, request, source)?;
+    let rows = api::monitor::check_from(form_request.ctx, request, source)?;
     let page = FormPage {
         rows: Some(ROWS),
-        ..asking.page(given, &Problems::none())
+        ..form_request.page(values, &Problems::none())
     };
     Ok(match page.render() {
-        Ok(page) => check::streamed(&page, rows, asking.ctx, true),
+        Ok(page) => check::streamed(&page, rows, form_request.ctx, true),
         Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     })
 }
 
 /// The form below a simulation of the policy that was entered.
 async fn preview(
-    asking: &Asking<'_, v1::MonitorSpec>,
-    given: &Given,
+    form_request: &Asking<'_, v1::MonitorSpec>,
+    values: &Given,
     spec: &v1::MonitorSpec,
 ) -> api::Result<Response> {
-    let monitor = asking.edited_id().unwrap_or_default();
-    let preview = match Preview::simulate(asking.ctx, monitor, spec).await {
+    let monitor = form_request.edited_id().unwrap_or_default();
+    let preview = match Preview::simulate(form_request.ctx, monitor, spec).await {
         // An error page would discard the input.
         Err(ApiError::Exhausted(message)) => {
             let hint = String::new();
@@ -354,34 +353,34 @@ async fn preview(
         }
         preview => Some(preview?),
     };
-    let page = asking.page(given, &Problems::none());
-    Ok(FormPage { preview, ..page }.answer(&asking.wanted))
+    let page = form_request.page(values, &Problems::none());
+    Ok(FormPage { preview, ..page }.answer(&form_request.wanted))
 }
 
-/// Whether something is demanded of the body.
-fn looks_at_body(given: &Given) -> bool {
-    let demands = [
+/// Whether the form has an assertion on the response body.
+fn looks_at_body(values: &Given) -> bool {
+    let assertions = [
         CONTAINS,
         "http.not_contains",
         "http.matches",
         "http.not_matches",
         JSON,
     ];
-    demands.iter().any(|path| !given.lines(path).is_empty())
+    assertions.iter().any(|path| !values.lines(path).is_empty())
 }
 
-/// Writes a JSON assertion in place of the keyword that it was suggested for.
-fn write_instead(given: &mut Given, assertion: &str) {
-    let mut keywords = given.lines(CONTAINS);
+/// Replaces a keyword with the JSON assertion that was suggested for it.
+fn write_instead(values: &mut Given, assertion: &str) {
+    let mut keywords = values.lines(CONTAINS);
     let stands_for = |keyword: &String| white_space::stands_for(assertion, keyword);
     if let Some(at) = keywords.iter().position(stands_for) {
         keywords.remove(at);
-        given.set_lines(CONTAINS, keywords);
+        values.set_lines(CONTAINS, keywords);
     }
-    let mut demands = given.lines(JSON);
-    if !demands.iter().any(|demand| demand == assertion) {
-        demands.push(assertion.to_owned());
-        given.set_lines(JSON, demands);
+    let mut assertions = values.lines(JSON);
+    if !assertions.iter().any(|existing| existing == assertion) {
+        assertions.push(assertion.to_owned());
+        values.set_lines(JSON, assertions);
     }
 }
 

@@ -84,7 +84,7 @@ pub(crate) fn label<'a>(labels: &'a BTreeMap<String, String>, key: &str) -> Opti
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct OverviewQuery {
     pub(super) text: String,
-    /// An index into [`WORDS`].
+    /// An index into [`STATUSES`].
     pub(crate) status: Option<usize>,
     pub(super) labels: Vec<LabelFilter>,
     pub(super) kind: Option<String>,

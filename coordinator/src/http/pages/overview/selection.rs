@@ -20,7 +20,8 @@ use crate::http::pages::list::{PAGE, Selected, Window};
 
 /// The groups of a page share its rows, so each of them can show at least two.
 const GROUPS_PER_PAGE: usize = 20;
-/// Most dependents directly below their root cause. The rest must not push other outages off the page.
+/// The maximum number of dependents directly below their root cause, so that other outages stay on
+/// the page.
 const NESTED_MAX: usize = 10;
 
 /// The rows of a page.

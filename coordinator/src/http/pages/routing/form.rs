@@ -1,4 +1,4 @@
-//! The form of a route, for a new one or one that is edited.
+//! The form for creating and editing a route.
 
 use std::fmt::Display;
 
@@ -54,39 +54,39 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The empty form.
-pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
-    asking(&pages, &ctx, wanted, None).begin()
+pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
+    asking(&pages, &ctx, render_mode, None).begin()
 }
 
-/// Saves a new one.
+/// Creates a route.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Posted(sent): Sent,
 ) -> PageResult {
-    take(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
+    take(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
 }
 
-/// The form, filled with what a route is.
+/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
-    Ok(asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?)).begin())
+    Ok(asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).begin())
 }
 
-/// Saves what was edited, unless somebody else saved it meanwhile.
+/// Updates a route, unless it was changed concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
     take(asking, Given::sent(sent)).await
 }
 
@@ -94,13 +94,13 @@ pub(crate) async fn save(
 fn asking<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     edited: Option<Stored<v1::Route>>,
 ) -> Asking<'a, v1::Route> {
     Asking {
         pages,
         ctx,
-        wanted,
+        wanted: render_mode,
         here: "alerts",
         list: Link::to(LIST, "Routing"),
         can_try: false,
@@ -135,27 +135,27 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::Route>> {
     })
 }
 
-/// Its place in the list: a route has no page of its own.
+/// The route's anchor in the list. Routes have no detail page.
 fn path(id: impl Display) -> String {
     format!("{LIST}#r-{id}")
 }
 
-async fn take(asking: Asking<'_, v1::Route>, given: Given) -> PageResult {
-    if let Some(response) = asking.skip_untouched(&given) {
+async fn take(form_request: Asking<'_, v1::Route>, values: Given) -> PageResult {
+    if let Some(response) = form_request.skip_untouched(&values) {
         return Ok(response);
     }
     let mut problems = Problems::none();
-    let route = asking.read(&given, &mut problems);
-    if problems.is_empty() && asking.is_late(&given) {
-        return asking.too_late(given, &route);
+    let route = form_request.read(&values, &mut problems);
+    if problems.is_empty() && form_request.is_late(&values) {
+        return form_request.too_late(values, &route);
     }
     let named = v1::Route {
-        name: asking.name(&given, &mut problems),
-        etag: version(&given).to_string(),
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
         ..route.clone()
     };
-    let (ctx, named) = (asking.ctx, Some(named));
-    let saved = if let Some(r#ref) = asking.edited_id() {
+    let (ctx, named) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
         let request = request!(UpdateRouteRequest {
             r#ref,
             route: named
@@ -167,6 +167,6 @@ async fn take(asking: Asking<'_, v1::Route>, given: Given) -> PageResult {
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => asking.refused(given, &route, error),
+        Err(error) => form_request.refused(values, &route, error),
     }
 }

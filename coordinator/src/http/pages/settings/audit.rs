@@ -26,7 +26,7 @@ struct Row {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Query(cursor): Query<Cursor>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, HERE, "Audit log");
@@ -41,5 +41,5 @@ pub(crate) async fn page(
         rows: listed.entries.into_iter().map(row).collect(),
         paging: cursor.paging("/settings/audit", &listed.next_page_token),
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }

@@ -44,15 +44,15 @@ struct Row {
     link: Option<Link>,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> PageResult {
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> PageResult {
     Operator::try_from(&ctx)?;
     let frame = Frame::new(&pages, &ctx, HERE, "Diagnostics");
-    let report = match wanted.part {
+    let report = match render_mode.part {
         true => None,
         false => Some(Report::run(ctx).await?),
     };
     let page = DiagnosticsPage { frame, report };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 impl Report {

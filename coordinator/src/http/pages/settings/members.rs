@@ -82,17 +82,17 @@ impl MembersPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Query(cursor): Query<Cursor>,
 ) -> PageResult {
     let page = MembersPage::load(&pages, &ctx, &cursor).await?;
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn invite(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Form(input): Form<Input>,
 ) -> PageResult {
     let request = request!(CreateInvitationRequest {
@@ -110,14 +110,14 @@ pub(crate) async fn invite(
         }
         Err(error) => (page.input, page.errors) = (input, FormErrors(of_fields(error)?)),
     }
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.answer(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 
 pub(crate) async fn set_role(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Form(input): Form<Input>,
 ) -> PageResult {
     let role = parse_role(&input.role);
@@ -128,7 +128,7 @@ pub(crate) async fn set_role(
         role: role.into()
     });
     if let Err(error) = api::member::update(&ctx, request).await {
-        return rejected(&pages, &ctx, &wanted, error).await;
+        return rejected(&pages, &ctx, &render_mode, error).await;
     }
     Ok(see_other(if loses_access { "/" } else { LIST }))
 }
@@ -136,19 +136,19 @@ pub(crate) async fn set_role(
 pub(crate) async fn remove(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Form(input): Form<Input>,
 ) -> PageResult {
     let leaves = is_self(&ctx, &input.email);
     let request = request!(DeleteMemberRequest { email: input.email });
     let warnings = match api::member::delete(&ctx, request).await {
         Ok(removed) => removed.warnings,
-        Err(error) => return rejected(&pages, &ctx, &wanted, error).await,
+        Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,
     };
     if !leaves && !warnings.is_empty() {
         let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
         page.warnings = warnings;
-        return Ok(wanted.answer(&page.frame, &page, &page.as_main()));
+        return Ok(render_mode.answer(&page.frame, &page, &page.as_main()));
     }
     Ok(match leaves {
         true => (Extension(LeavesProject), see_other("/")).into_response(),
@@ -157,13 +157,13 @@ pub(crate) async fn remove(
 }
 
 /// The list with the reason why a change is not allowed. Other errors get an error page.
-async fn rejected(pages: &Pages, ctx: &Admin, wanted: &Wanted, error: ApiError) -> PageResult {
+async fn rejected(pages: &Pages, ctx: &Admin, render_mode: &Wanted, error: ApiError) -> PageResult {
     let ApiError::Rejected { message, hint } = &error else {
         return Err(error.into());
     };
     let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
     page.rejection = Some(sentences(message, hint));
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.answer(&page.frame, &page, &page.as_main());
     Ok((StatusCode::CONFLICT, response).into_response())
 }
 

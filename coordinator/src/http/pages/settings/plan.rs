@@ -23,7 +23,7 @@ struct Row {
     quota: Quota,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> Response {
     let frame = Frame::new(&pages, &ctx, HERE, "Plan and usage");
     let usage = ctx.usage();
     let resources = usage.resources.into_iter();
@@ -37,5 +37,5 @@ pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
             .map(|(label, quota)| Row { label, quota })
             .collect(),
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    render_mode.answer(&page.frame, &page, &page.as_main())
 }

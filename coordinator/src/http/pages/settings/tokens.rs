@@ -62,15 +62,15 @@ impl TokensPage {
     }
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Admin, wanted: Wanted) -> PageResult {
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Admin, render_mode: Wanted) -> PageResult {
     let page = TokensPage::load(&pages, &ctx).await?;
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn create(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    render_mode: Wanted,
     Form(mut input): Form<Input>,
 ) -> PageResult {
     let mut problems = Problems::none();
@@ -92,7 +92,7 @@ pub(crate) async fn create(
             (page.input, page.errors) = (input, FormErrors(of_fields(error)?));
         }
     }
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.answer(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 

@@ -93,38 +93,38 @@ impl Kind {
 pub(crate) async fn new_silence(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> Response {
-    SilenceForm::new(&pages, &ctx, wanted, Kind::Silence).begin(&params)
+    SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence).begin(&params)
 }
 
 pub(crate) async fn new_maintenance(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> Response {
-    SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance).begin(&params)
+    SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance).begin(&params)
 }
 
 pub(crate) async fn add_silence(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Posted(sent): Sent,
 ) -> PageResult {
-    let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Silence);
+    let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence);
     form.save(Given::sent(sent)).await
 }
 
 pub(crate) async fn add_maintenance(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Posted(sent): Sent,
 ) -> PageResult {
-    let form = SilenceForm::new(&pages, &ctx, wanted, Kind::Maintenance);
+    let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance);
     form.save(Given::sent(sent)).await
 }
 
@@ -134,15 +134,15 @@ struct SilenceForm<'a> {
 }
 
 impl<'a> SilenceForm<'a> {
-    fn new(pages: &'a Pages, ctx: &'a Editor, wanted: Wanted, kind: Kind) -> Self {
+    fn new(pages: &'a Pages, ctx: &'a Editor, render_mode: Wanted, kind: Kind) -> Self {
         let (heading, table) = match kind {
             Kind::Silence => ("New silence", &SILENCE),
             Kind::Maintenance => ("New maintenance window", &MAINTENANCE),
         };
-        let asking = Asking {
+        let form_request = Asking {
             pages,
             ctx,
-            wanted,
+            wanted: render_mode,
             here: "alerts",
             list: Link::to(LIST, "Silences"),
             can_try: false,
@@ -160,21 +160,21 @@ impl<'a> SilenceForm<'a> {
                 like: None,
             },
         };
-        Self { asking, kind }
+        Self { asking: form_request, kind }
     }
 
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
         let name = |reference: &str| watched_name(self.asking.ctx, reference);
-        let mut given = Given::default();
-        given.set("for", DEFAULT_DURATION);
-        given.set_lines("monitor", params.all("monitor").map(name).collect());
-        given.set_lines("labels", params.all("label").map(str::to_owned).collect());
-        self.render(&given, &Problems::none())
+        let mut values = Given::default();
+        values.set("for", DEFAULT_DURATION);
+        values.set_lines("monitor", params.all("monitor").map(name).collect());
+        values.set_lines("labels", params.all("label").map(str::to_owned).collect());
+        self.render(&values, &Problems::none())
     }
 
-    fn render(&self, given: &Given, problems: &Problems) -> Response {
-        let mut page = self.asking.page(given, problems);
+    fn render(&self, values: &Given, problems: &Problems) -> Response {
+        let mut page = self.asking.page(values, problems);
         if self.kind == Kind::Silence {
             // Only configuration files can name a silence.
             page.fields.remove("name");
@@ -188,25 +188,25 @@ impl<'a> SilenceForm<'a> {
         page.answer(&self.asking.wanted)
     }
 
-    async fn save(self, mut given: Given) -> PageResult {
+    async fn save(self, mut values: Given) -> PageResult {
         let mut problems = Problems::none();
-        if given.take("do").as_deref() == Some(FILL) {
-            return Ok(self.render(&given, &problems));
+        if values.take("do").as_deref() == Some(FILL) {
+            return Ok(self.render(&values, &problems));
         }
-        let request = self.request(given.clone(), &mut problems);
+        let request = self.request(values.clone(), &mut problems);
         match submit(self.asking.ctx, problems, request, validate_create, create).await {
             Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
-            Err(error) => Ok(self.render(&given, &in_form_wording(&given, &of_fields(error)?))),
+            Err(error) => Ok(self.render(&values, &in_form_wording(&values, &of_fields(error)?))),
         }
     }
 
-    fn request(&self, mut given: Given, problems: &mut Problems) -> v1::CreateSilenceRequest {
-        let applies_to_all = given.one("scope") == "all";
+    fn request(&self, mut values: Given, problems: &mut Problems) -> v1::CreateSilenceRequest {
+        let applies_to_all = values.one("scope") == "all";
         if applies_to_all {
-            given.set_lines("monitor", Vec::new());
-            given.set_lines("labels", Vec::new());
+            values.set_lines("monitor", Vec::new());
+            values.set_lines("labels", Vec::new());
         }
-        let silence = self.asking.read(&given, problems);
+        let silence = self.asking.read(&values, problems);
         let names = silence.monitors.iter().flat_map(|line| line.split(','));
         let names = names.map(str::trim).filter(|name| !name.is_empty());
         let matchers = v1::SilenceMatch {
@@ -218,12 +218,12 @@ impl<'a> SilenceForm<'a> {
         // An empty form must not silence everything by accident.
         if !applies_to_all
             && matchers == v1::SilenceMatch::default()
-            && given.lines("labels").is_empty()
+            && values.lines("labels").is_empty()
         {
             let remedy = "enter a name or a label, or select “All monitors and heartbeats”";
             problems.add("monitor", "nothing is selected", remedy);
         }
-        let name = (self.kind == Kind::Maintenance).then(|| given.one("name").trim().to_owned());
+        let name = (self.kind == Kind::Maintenance).then(|| values.one("name").trim().to_owned());
         if name.as_deref() == Some("") {
             problems.add("name", "must not be empty", "enter a name");
         }
@@ -244,11 +244,11 @@ impl<'a> SilenceForm<'a> {
 
 /// The field and the error for a silence that would never be active. The API reports every cause at
 /// the duration or the end time.
-fn never_active(given: &Given, problem: &Problem) -> (&'static str, &'static str) {
-    let is_zero = duration::parse(given.one("for").trim()).is_ok_and(|length| length.is_zero());
+fn never_active(values: &Given, problem: &Problem) -> (&'static str, &'static str) {
+    let is_zero = duration::parse(values.one("for").trim()).is_ok_and(|length| length.is_zero());
     if is_zero {
         ("for", "the duration must be greater than zero")
-    } else if !given.one("cron").trim().is_empty() {
+    } else if !values.one("cron").trim().is_empty() {
         ("cron", "this expression matches no future time")
     } else if problem.field == "until" {
         (
@@ -260,7 +260,7 @@ fn never_active(given: &Given, problem: &Problem) -> (&'static str, &'static str
     }
 }
 
-fn in_form_wording(given: &Given, problems: &Problems) -> Problems {
+fn in_form_wording(values: &Given, problems: &Problems) -> Problems {
     let reword = |text: &str| {
         let phrases = FORM_WORDING.iter();
         phrases.fold(text.to_owned(), |text, (cli, form)| text.replace(cli, form))
@@ -268,7 +268,7 @@ fn in_form_wording(given: &Given, problems: &Problems) -> Problems {
     let mut reworded = Problems::none();
     for problem in problems.as_slice() {
         if problem.message.ends_with("ends before it starts") {
-            let (field, message) = never_active(given, problem);
+            let (field, message) = never_active(values, problem);
             reworded.add(field, message, "");
             continue;
         }

@@ -245,7 +245,7 @@ struct SilencesPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     params: Params,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Silences");
@@ -283,7 +283,7 @@ pub(crate) async fn page(
         sections,
         pager: shown.pager(|page| format!("{LIST}?page={page}")),
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    render_mode.answer(&page.frame, &page, &page.as_main())
 }
 
 /// Ends a silence, or deletes one that has not started, and returns to the page with the button.

@@ -1,4 +1,4 @@
-//! The form of a status page, for a new one or one that is edited.
+//! The form for creating and editing a status page.
 
 use axum::Form as Posted;
 use axum::extract::{Path, State};
@@ -16,7 +16,7 @@ use crate::http::pages::{PageResult, Pages, Wanted, see_other};
 
 /// A new page shows all monitors and heartbeats, unless there are more than this.
 const PROPOSED_MAX: usize = 20;
-/// What it shows.
+/// The field that lists the page's entries.
 const ENTRIES: &str = "monitors";
 const PASSWORD: &str = "password";
 
@@ -83,50 +83,50 @@ static LAYOUT: Layout = Layout {
     ],
 };
 
-/// The form of a new one, which shows everything.
-pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, wanted: Wanted) -> Response {
+/// The form for a new page, prefilled with the monitors and heartbeats.
+pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
     let proposal = proposal(&ctx.resources());
-    asking(&pages, &ctx, wanted, None).begin_with(&proposal)
+    asking(&pages, &ctx, render_mode, None).begin_with(&proposal)
 }
 
 fn proposal(directory: &Resources) -> Given {
-    let mut given = Given::default();
+    let mut values = Given::default();
     let names: Vec<String> = watched_names(directory).take(PROPOSED_MAX + 1).collect();
     if names.len() <= PROPOSED_MAX {
-        given.set_lines(ENTRIES, names);
+        values.set_lines(ENTRIES, names);
     }
-    given
+    values
 }
 
-/// Saves a new one.
+/// Creates a status page.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Posted(sent): Sent,
 ) -> PageResult {
-    take(asking(&pages, &ctx, wanted, None), Given::sent(sent)).await
+    take(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
 }
 
-/// The form, filled with what a page is.
+/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
-    Ok(asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?)).begin())
+    Ok(asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).begin())
 }
 
-/// Saves what was edited, unless somebody else saved it meanwhile.
+/// Updates a status page, unless it was changed concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Posted(sent): Sent,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, wanted, Some(load(&ctx, &reference)?));
+    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
     take(asking, Given::sent(sent)).await
 }
 
@@ -134,13 +134,13 @@ pub(crate) async fn save(
 fn asking<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     edited: Option<Stored<v1::StatusPage>>,
 ) -> Asking<'a, v1::StatusPage> {
     Asking {
         pages,
         ctx,
-        wanted,
+        wanted: render_mode,
         here: "status-pages",
         list: Link::to(LIST, "Status pages"),
         can_try: false,
@@ -174,30 +174,30 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::StatusPage>> {
     })
 }
 
-async fn take(asking: Asking<'_, v1::StatusPage>, mut given: Given) -> PageResult {
+async fn take(form_request: Asking<'_, v1::StatusPage>, mut values: Given) -> PageResult {
     let mut problems = Problems::none();
     let is_private =
-        matches!(&asking.about, About::Edited(stored) if !stored.message.password().is_empty());
-    let password = given.resolve_password(PASSWORD, is_private, &mut problems);
-    if let Some(response) = asking.skip_untouched(&given) {
+        matches!(&form_request.about, About::Edited(stored) if !stored.message.password().is_empty());
+    let password = values.resolve_password(PASSWORD, is_private, &mut problems);
+    if let Some(response) = form_request.skip_untouched(&values) {
         return Ok(response);
     }
     let page = v1::StatusPage {
         password: Some(password),
-        ..asking
-            .read(&given, &mut problems)
+        ..form_request
+            .read(&values, &mut problems)
             .with_explicit_subscriptions()
     };
-    if problems.is_empty() && asking.is_late(&given) {
-        return asking.too_late(given, &page);
+    if problems.is_empty() && form_request.is_late(&values) {
+        return form_request.too_late(values, &page);
     }
     let named = v1::StatusPage {
-        name: asking.name(&given, &mut problems),
-        etag: version(&given).to_string(),
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
         ..page.clone()
     };
-    let (ctx, status_page) = (asking.ctx, Some(named));
-    let saved = if let Some(r#ref) = asking.edited_id() {
+    let (ctx, status_page) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
         let request = request!(UpdateStatusPageRequest { r#ref, status_page });
         submit(ctx, problems, request, validate_update, update).await
     } else {
@@ -206,6 +206,6 @@ async fn take(asking: Asking<'_, v1::StatusPage>, mut given: Given) -> PageResul
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => asking.refused(given, &page, error),
+        Err(error) => form_request.refused(values, &page, error),
     }
 }

@@ -1,4 +1,4 @@
-//! A status page as editors see it: its URL to be shared, what is on it, and what its readers are told.
+//! The dashboard's detail page for a status page: its public URL, entries and posts.
 
 use askama::Template;
 use axum::Form;
@@ -25,23 +25,22 @@ use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirme
 /// A monitor or heartbeat on the page.
 struct Entry {
     group: String,
-    /// What the public calls it.
+    /// The public name.
     name: String,
-    /// What it is called here, where that is another name.
+    /// The internal name, if it differs.
     inner: Option<String>,
     path: String,
     status: &'static str,
     since: Option<When>,
 }
 
-/// How a documentation names the page.
+/// A snippet that links to the page from the user's documentation.
 struct Snippet {
     tool: &'static str,
     title: &'static str,
     text: String,
 }
 
-/// What readers were told.
 struct Told {
     number: u64,
     at: When,
@@ -64,7 +63,7 @@ impl Told {
     }
 }
 
-/// A post as it is written, and what is wrong with it.
+/// The input and errors of the form for a new post.
 #[derive(Default, Deserialize)]
 pub(crate) struct Written {
     #[serde(default)]
@@ -76,7 +75,7 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// What is wrong with a field.
+    /// The errors of a field.
     fn wrong(&self, field: &str) -> String {
         let all = self.problems.as_slice().iter();
         let own = all.filter(|one| one.field == field).map(in_words);
@@ -92,27 +91,27 @@ struct OnePage {
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
     written: Written,
-    /// The newest first.
+    /// Newest first.
     posts: Vec<Told>,
 }
 
-/// Its page, by name or id.
+/// The detail page of a status page, by name or ID.
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
     let one = ctx.status_page(&reference)?;
     let page = OnePage::of(frame, &ctx, &one, Written::default());
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 impl OnePage {
     fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut written: Written) -> Self {
         if written.status.is_empty() {
-            // How far the matter was, or the beginning of another one.
+            // Default to the status of the open notice, or start a new notice.
             let last = open_notice(&one.posts).and_then(<[Post]>::last);
             let status = last.map_or(PostStatus::Investigating, |post| post.status);
             status.as_str().clone_into(&mut written.status);
@@ -169,7 +168,7 @@ fn badge(page: &str, entry: &str) -> Option<String> {
     let mut path = url.path_segments_mut().ok()?;
     path.pop_if_empty().extend(["badge", &file]);
     drop(path);
-    // Both would end a link of Markdown.
+    // Parentheses would break a Markdown link.
     Some(String::from(url).replace('(', "%28").replace(')', "%29"))
 }
 
@@ -192,11 +191,11 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
     entries.iter().zip(standing).filter_map(entry).collect()
 }
 
-/// Tells the readers of a page something.
+/// Publishes a post.
 pub(crate) async fn post(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Form(written): Form<Written>,
 ) -> PageResult {
@@ -233,11 +232,10 @@ pub(crate) async fn post(
         ..written
     };
     let page = OnePage::of(frame, &ctx, &one, written);
-    let page = wanted.answer(&page.frame, &page, &page.as_main());
+    let page = render_mode.answer(&page.frame, &page, &page.as_main());
     Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
 }
 
-/// Takes back a post.
 pub(crate) async fn take_back(
     ctx: Editor,
     Path((reference, number)): Path<(String, u64)>,
@@ -255,9 +253,9 @@ pub(crate) async fn take_back(
 pub(crate) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,
-    Form(given): Form<Sure>,
+    Form(form): Form<Sure>,
 ) -> PageResult {
-    if !given.is_given() {
+    if !form.is_given() {
         return Ok(unconfirmed("status page"));
     }
     let request = request!(DeleteStatusPageRequest { r#ref: reference });

@@ -58,7 +58,7 @@ struct SubscribersPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    render_mode: Wanted,
     Path(reference): Path<String>,
     Query(view): Query<View>,
 ) -> PageResult {
@@ -90,7 +90,7 @@ pub(crate) async fn page(
         path,
         view,
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn remove(

@@ -1,4 +1,4 @@
-//! A ping counts with any body.
+//! Ping bodies of any type, size and speed.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Clients of every age and manner.
+//! Pings over half-closed, reused, queued and HTTP/2 connections.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Every form of a ping URL by every method, and what is refused.
+//! Accepted and rejected ping URL formats and methods.
 
 use vigilmon_common::heartbeat::{HeartbeatDraft, Method, Signal};
 use vigilmon_runtime::random;

@@ -1,4 +1,4 @@
-//! No token in any log, however much is logged.
+//! Ping tokens must not appear in logs.
 
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Pings by slug: to what exists, and to what they make.
+//! Pings by slug, including those that create their heartbeat.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! URLs as people paste them.
+//! Tests of database URL parsing, with URLs as users paste them.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! The history.
+//! Conformance tests of the history store.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The mailings of status pages.
+//! Conformance tests of stored status page mailings.
 
 use vigilmon_common::silence::Window;
 use vigilmon_common::status_page::mailing::{

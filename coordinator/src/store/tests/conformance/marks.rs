@@ -1,4 +1,4 @@
-//! What uptime is made of.
+//! Conformance tests of uptime marks.
 
 use std::time::Duration;
 

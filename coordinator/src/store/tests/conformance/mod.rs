@@ -1,4 +1,4 @@
-//! One suite for all engines: the same calls have the same answers, before and after a reopen.
+//! The conformance suite: every backend must return the same results, before and after reopening.
 
 mod history;
 mod mailings;

@@ -1,4 +1,4 @@
-//! Pings of heartbeats.
+//! Conformance tests of stored heartbeat pings.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The state.
+//! Conformance tests of the state store.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Summaries of hours: made of all results, and there when these are gone.
+//! Conformance tests of hourly summaries, which must cover all results and outlive them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the coordinator says.
+//! Generators of arbitrary coordinator messages.
 
 use proptest::collection::vec;
 use proptest::option;

@@ -1,4 +1,4 @@
-//! Who can reach the API, where, and how often.
+//! Access control and rate limits of the REST API.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! The way to the database: passwords, rights, TLS, a pooler, and what is said where one will not do.
+//! Connecting to PostgreSQL: passwords, privileges, TLS, poolers and error messages.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Into PostgreSQL and back, as `docs/operations/high-availability.md` says.
+//! Migration to PostgreSQL and back, as described in `docs/operations/high-availability.md`.
 
 use std::path::Path;
 

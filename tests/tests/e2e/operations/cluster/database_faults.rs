@@ -1,4 +1,4 @@
-//! The database is away, or fails over.
+//! Database outages and failovers.
 
 use std::time::{Duration, Instant};
 

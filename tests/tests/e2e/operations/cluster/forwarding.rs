@@ -1,4 +1,4 @@
-//! What a standby serves, and what operators see of the coordinators.
+//! Request forwarding by a standby, and the reported status of the coordinators.
 
 use serde_json::Value;
 use vigilmon_tests::cluster::Cluster;

@@ -1,4 +1,5 @@
-//! The leader is killed, frozen and restarted. `VIGILMON_ROUNDS=100` repeats the kills.
+//! Failover when the leader is killed, frozen or restarted. `VIGILMON_ROUNDS=100` repeats the
+//! kills.
 
 use std::fs;
 use std::time::{Duration, Instant};
