@@ -24,7 +24,7 @@ const LOCAL_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "home.arp
 pub struct AddressPolicy {
     allow: Vec<IpNet>,
     /// Further allow lists, each of which must also allow an address.
-    also: Vec<Vec<IpNet>>,
+    extra_allow_lists: Vec<Vec<IpNet>>,
     public_only: bool,
 }
 
@@ -149,7 +149,7 @@ impl AddressPolicy {
     pub fn new(allow: Vec<IpNet>) -> Self {
         Self {
             allow,
-            also: Vec::new(),
+            extra_allow_lists: Vec::new(),
             public_only: false,
         }
     }
@@ -159,7 +159,7 @@ impl AddressPolicy {
     pub const fn public_only() -> Self {
         Self {
             allow: Vec::new(),
-            also: Vec::new(),
+            extra_allow_lists: Vec::new(),
             public_only: true,
         }
     }
@@ -213,8 +213,8 @@ impl AddressPolicy {
     /// The intersection of two policies.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
-        self.also.push(other.allow);
-        self.also.extend(other.also);
+        self.extra_allow_lists.push(other.allow);
+        self.extra_allow_lists.extend(other.extra_allow_lists);
         self.public_only |= other.public_only;
         self
     }
@@ -230,12 +230,14 @@ impl AddressPolicy {
     /// # Errors
     /// The address is neither public nor allowed.
     pub fn check(&self, ip: IpAddr) -> Result<(), Denied> {
-        let ip = inner(ip);
+        let ip = unwrap_ipv4(ip);
         let Some(class) = AddressClass::of(ip) else {
             return Ok(());
         };
-        let mut layers = std::iter::once(&self.allow).chain(&self.also);
-        if !self.public_only && layers.all(|allow| allow.iter().any(|net| opens(*net, ip, class))) {
+        let mut layers = std::iter::once(&self.allow).chain(&self.extra_allow_lists);
+        if !self.public_only
+            && layers.all(|allow| allow.iter().any(|net| entry_allows(*net, ip, class)))
+        {
             Ok(())
         } else {
             Err(Denied { ip, class })
@@ -244,7 +246,7 @@ impl AddressPolicy {
 }
 
 /// Whether the allow list entry `net` permits `ip`.
-fn opens(net: IpNet, ip: IpAddr, class: AddressClass) -> bool {
+fn entry_allows(net: IpNet, ip: IpAddr, class: AddressClass) -> bool {
     if !net.contains(&ip) {
         return false;
     }
@@ -279,7 +281,7 @@ const METADATA: [IpAddr; 8] = [
 ];
 
 /// The IPv4 address embedded in an IPv6 address, or else `ip` itself.
-fn inner(ip: IpAddr) -> IpAddr {
+fn unwrap_ipv4(ip: IpAddr) -> IpAddr {
     let IpAddr::V6(v6) = ip else { return ip };
     let [a, b, c, d, e, f, g, h] = v6.segments();
     let v4 = |high: u16, low: u16| {

@@ -187,7 +187,10 @@ impl ExpiryWarnings {
             return Self(Some(Vec::new()));
         }
         for threshold in configured.iter().filter(|threshold| **threshold < WARN_MIN) {
-            let message = format!("the threshold {} is too short", duration::format(*threshold));
+            let message = format!(
+                "the threshold {} is too short",
+                duration::format(*threshold)
+            );
             let remedy = "use days, such as 30d,7d, or `0s` alone to disable expiry warnings";
             problems.add(field, message, remedy);
         }
@@ -292,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn who_renews_with_a_third_left_hears_nothing() {
+    fn renewal_with_a_third_of_the_lifetime_left_causes_no_warning() {
         let default = ExpiryWarnings::default();
         assert_eq!(warned(&default, 365), [(30, 30.0), (14, 14.0), (7, 7.0)]);
         assert_eq!(warned(&default, 90), [(22, 22.5), (14, 14.0), (7, 7.0)]);
@@ -305,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_user_says_holds_as_it_is() {
+    fn configured_thresholds_are_not_capped() {
         assert_eq!(
             warned(&given(&[3, 60]), 90),
             [(60, 60.0), (3, 3.0), (0, 0.0)]
@@ -317,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_has_ended_is_for_the_checks_to_tell() {
+    fn default_thresholds_do_not_warn_after_expiry() {
         let certificate = certificate(90);
         let default = ExpiryWarnings::default();
         assert_eq!(default.reached(certificate, certificate.not_after), None);
@@ -325,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_says_how_long_a_certificate_is_valid() {
+    fn the_remaining_validity_is_formatted() {
         let end = certificate(90).not_after;
         for (left, said) in [
             (DAY * 755_692, "until 2027-04-15, 2069 years left"),
@@ -357,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_that_nobody_can_act_on_is_refused() {
+    fn too_short_thresholds_are_rejected() {
         let mut problems = Problems::none();
         let configured = [Duration::from_secs(30), Duration::ZERO];
         ExpiryWarnings::check("cert_warn", Some(&configured), &mut problems);

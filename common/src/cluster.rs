@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_counts_from_when_it_was_sent_and_revives_nothing() {
+    fn a_renewal_counts_from_its_send_time_and_cannot_revive_an_expired_lease() {
         let mut hold = Hold::taken(at(0, 0));
         hold.renewed(at(2000, 2000), at(5000, 5000));
         assert_eq!(hold.left(at(7000, 7000)), Some(Duration::from_secs(1)));
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_is_taken_when_it_is_free_or_of_the_former_process() {
+    fn a_lease_is_acquired_if_free_or_held_by_the_previous_process() {
         let (me, other) = (member("a", 2), member("b", 2));
         let lease = |holder: Option<&Member>, format| StoredLease {
             term: 1,
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_odd_about_a_coordinator_is_named_until_it_is_gone() {
+    fn all_concerns_are_reported_until_a_coordinator_is_offline() {
         let (leader, off) = (member("a", 3), Duration::from_millis(1001));
         let mut one = Listed {
             member: leader.clone(),

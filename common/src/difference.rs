@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_differs_is_named() {
+    fn only_changed_fields_are_listed() {
         let before = [Field::new("every", "30s"), Field::new("quorum", "any")];
         let after = [Field::new("every", "1m"), Field::new("quorum", "any")];
         let change = Change {

@@ -22,7 +22,7 @@ const UNITS: [(&str, u64); 5] = [
 ];
 
 /// Case-insensitive aliases of the units.
-const NAMES: [&[&str]; 5] = [
+const UNIT_ALIASES: [&[&str]; 5] = [
     &["d", "day", "days"],
     &["h", "hr", "hrs", "hour", "hours"],
     &["min", "mins", "minute", "minutes"],
@@ -32,10 +32,10 @@ const NAMES: [&[&str]; 5] = [
 
 /// A parse error, with the rejected input.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{}", explained(.0))]
+#[error("{}", error_message(.0))]
 pub struct InvalidDuration(pub String);
 
-fn explained(text: &str) -> String {
+fn error_message(text: &str) -> String {
     let lowercase = text.to_ascii_lowercase();
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         format!("`{text}` has no unit; use {text}s, {text}m, {text}h or {text}d")
@@ -95,7 +95,7 @@ fn unit_of(name: &str) -> Option<usize> {
     let short = UNITS.iter().position(|(unit, _)| *unit == name);
     short.or_else(|| {
         let named = |names: &[&str]| names.iter().any(|alias| alias.eq_ignore_ascii_case(name));
-        NAMES.iter().position(|names| named(names))
+        UNIT_ALIASES.iter().position(|names| named(names))
     })
 }
 
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_as_users_write_them() {
+    fn standard_durations_are_parsed() {
         let millis = |text| parse(text).map(|span| span.as_millis());
         assert_eq!(millis("500ms"), Ok(500));
         assert_eq!(millis("5s"), Ok(5_000));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn other_spellings_whose_meaning_is_plain_are_taken() {
+    fn unambiguous_variants_are_accepted() {
         for (text, seconds) in [
             ("30 s", 30),
             ("30S", 30),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_mean_two_things_is_refused_with_what_to_write() {
+    fn ambiguous_input_is_rejected_with_a_suggestion() {
         let said = |text| parse(text).unwrap_err().to_string();
         assert_eq!(said("30"), "`30` has no unit; use 30s, 30m, 30h or 30d");
         assert_eq!(
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_refused_with_examples() {
+    fn invalid_input_is_rejected_with_examples() {
         for bad in [
             "",
             "s",
@@ -202,18 +202,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_duration_survives_its_text_form(millis in 0_u64..=DURATION_MAX.as_millis() as u64) {
+        fn format_and_parse_round_trip(millis in 0_u64..=DURATION_MAX.as_millis() as u64) {
             let span = Duration::from_millis(millis);
             prop_assert_eq!(parse(&format(span)), Ok(span));
         }
 
         #[test]
-        fn no_text_panics(text in ".{0,30}") {
+        fn arbitrary_input_never_panics(text in ".{0,30}") {
             let _ = parse(&text);
         }
 
         #[test]
-        fn no_near_miss_panics(text in "[0-9dhmsx. -]{0,24}") {
+        fn almost_valid_input_never_panics(text in "[0-9dhmsx. -]{0,24}") {
             let _ = parse(&text);
         }
     }

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn regions_are_shown_as_people_write_them() {
+    fn default_region_display_names_are_capitalized() {
         let shown = |id: &str| Region::parse(id).unwrap().display_name();
         assert_eq!(shown("us-east"), "US-East");
         assert_eq!(shown("ap-southeast"), "AP-Southeast");

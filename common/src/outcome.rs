@@ -326,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reason_code_survives_its_text_form() {
+    fn reason_codes_round_trip_through_text() {
         for &code in ReasonCode::ALL {
             assert_eq!(code.as_str().parse(), Ok(code));
         }
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reason_code_is_explained_once_to_users() {
+    fn every_reason_code_is_documented_once() {
         let page = include_str!("../../docs/reference/reason-codes.md");
         let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
         let first_cells = rows.filter_map(|row| row.split(" |").next());

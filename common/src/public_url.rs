@@ -21,7 +21,7 @@ const PATH_MAX: usize = 200;
 
 /// The first segments of the coordinator's routes. The base path is stripped from a request only if
 /// a known segment follows it.
-const SERVED: [&str; 13] = [
+const RESERVED_SEGMENTS: [&str; 13] = [
     "agents",
     "api",
     "assets",
@@ -40,7 +40,7 @@ const SERVED: [&str; 13] = [
 /// The first segments of Cronitor-style ping URLs and of pages added after the first release. They
 /// are valid base paths, because their routes never continue with a segment in
 /// [`RESERVED_SEGMENTS`].
-const SERVED_BELOW: [&str; 11] = [
+const UNRESERVED_SEGMENTS: [&str; 11] = [
     "account", "ack", "alerts", "new", "p", "projects", "publish", "reports", "settings", "status",
     "wall",
 ];
@@ -141,7 +141,10 @@ impl BasePath {
         if let Some(invalid) = parts.chars().find(|&c| c != '/' && !is_plain(c)) {
             return Err(InvalidBasePath::Character(invalid));
         }
-        match SERVED.iter().find(|served| is_below(parts, served)) {
+        match RESERVED_SEGMENTS
+            .iter()
+            .find(|served| starts_with_segment(parts, served))
+        {
             Some(served) => Err(InvalidBasePath::Served(served)),
             None => Ok(Self(format!("/{parts}").into())),
         }
@@ -185,7 +188,7 @@ fn with_one_slash(path: &str) -> &str {
 }
 
 /// Whether `path`, which has no leading slash, starts with `segment`.
-fn is_below(path: &str, segment: &str) -> bool {
+fn starts_with_segment(path: &str, segment: &str) -> bool {
     let rest = path.strip_prefix(segment);
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
@@ -200,8 +203,8 @@ impl fmt::Display for BasePath {
 #[must_use]
 pub fn is_served(path: &str) -> bool {
     let path = path.strip_prefix('/').unwrap_or(path);
-    let mut served = SERVED.iter().chain(&SERVED_BELOW);
-    path.is_empty() || served.any(|served| is_below(path, served))
+    let mut served = RESERVED_SEGMENTS.iter().chain(&UNRESERVED_SEGMENTS);
+    path.is_empty() || served.any(|served| starts_with_segment(path, served))
 }
 
 #[cfg(test)]
@@ -240,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_url_of_a_web_server_is_refused() {
+    fn non_http_urls_are_rejected() {
         for given in ["example.org/status", "ftp://example.org", "https://"] {
             let error = read(given).unwrap_err();
             assert!(
@@ -251,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_links_is_taken_and_named() {
+    fn urls_that_break_links_are_accepted_with_a_warning() {
         let long = format!("https://h/{}", "a".repeat(PATH_MAX));
         for (given, why) in [
             ("https://user@h/", "contains a username"),
@@ -275,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_wrong_is_said_at_once_and_no_password_is_shown() {
+    fn all_problems_are_reported_without_the_password() {
         let doubts = doubts(&Url::parse("https://ana:hunter2@h/a%20b?c#d").unwrap()).to_string();
         assert_eq!(doubts.lines().count(), 3, "{doubts}");
         assert!(!doubts.contains("hunter2"), "{doubts}");
@@ -313,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_base_that_is_called_as_newer_pages_are_hides_none_of_them() {
+    fn a_base_path_named_like_a_newer_page_does_not_shadow_it() {
         let base = BasePath::parse("/alerts").unwrap();
         for (asked, meant) in [
             ("/alerts/alerts/channels", "/alerts/channels"),

@@ -76,10 +76,7 @@ pub enum InvalidQuorum {
     #[error("too many regions ({0}); a monitor can have at most 255")]
     TooManyRegions(usize),
     #[error("a quorum of {required} exceeds the number of regions ({assigned})")]
-    Unreachable {
-        required: u8,
-        assigned: u8,
-    },
+    Unreachable { required: u8, assigned: u8 },
 }
 
 impl Quorum {
@@ -166,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_that_cannot_be_met_is_refused() {
+    fn an_unreachable_quorum_is_rejected() {
         let four = Policy::AtLeast(NonZeroU8::new(4).unwrap());
         assert_eq!(
             Quorum::new(four, 3),
@@ -183,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn met_and_refuted_are_never_both_true_and_one_is_where_all_are_heard() {
+    fn met_and_refuted_are_exclusive_and_one_holds_when_all_regions_vote() {
         for regions in 1..=7_u8 {
             for required in 1..=regions {
                 let policy = Policy::AtLeast(NonZeroU8::new(required).unwrap());

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shown_url_has_neither_user_nor_query_values() {
+    fn a_redacted_url_has_neither_user_info_nor_query_values() {
         assert_eq!(
             shown("https://u:pw@api.example.com:8443/health?token=abc&v=1#x"),
             "https://api.example.com:8443/health?token=…&v=…"

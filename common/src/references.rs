@@ -35,10 +35,7 @@ const DEPENDENTS_NAMED_MAX: usize = 10;
 #[derive(Clone, Debug)]
 pub enum Edit {
     /// A monitor or heartbeat is renamed.
-    Rename {
-        from: Name,
-        to: Name,
-    },
+    Rename { from: Name, to: Name },
     /// Monitors and heartbeats are removed.
     Remove(BTreeMap<MonitorId, Name>),
     /// A channel is removed.

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn truths_are_read_in_the_ways_of_templates() {
+    fn template_spellings_of_booleans_are_accepted() {
         for yes in ["true", "True", "TRUE", "yes", "On", " 1 "] {
             assert_eq!(truth(yes), Ok(true), "{yes}");
         }
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_numbers_are_read_and_parts_are_not() {
+    fn integers_are_accepted_and_fractions_are_rejected() {
         assert_eq!(
             (count("3"), count(" 3 "), count("3.0")),
             (Some(3), Some(3), Some(3))
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_meant_in_any_case() {
+    fn keywords_are_case_insensitive() {
         let words = ["critical", "info"];
         assert_eq!(word("CRITICAL", &words), Some("critical"));
         assert_eq!(word("Info ", &words), Some("info"));

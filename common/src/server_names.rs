@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_taken_as_certificates_have_them() {
+    fn names_are_normalized() {
         for (text, name) in [
             ("mon.example.org", "mon.example.org"),
             (" Mon.Example.ORG. ", "mon.example.org"),
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_client_would_take_is_refused() {
+    fn invalid_names_are_rejected() {
         use InvalidName::{Malformed, NotAlone, Unspecified, Wildcard};
         let long = format!("{}.example", "a".repeat(64));
         for (text, why) in [
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn every_way_to_the_machine_is_in_it_once_in_whatever_order_it_was_found() {
+    fn every_name_appears_once_regardless_of_discovery_order() {
         let mut known = known(["10.0.0.5", "127.0.0.1", "fe80::1"].map(str::to_owned));
         known.given = vec!["Mon.example.org".to_owned(), "10.0.0.5".to_owned()];
         known.public_host = Some("mon.example.org".to_owned());
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_names_those_that_the_operator_gave_stay() {
+    fn configured_names_are_kept_above_the_limit() {
         let links = (0..90).map(|n| format!("fe80::{n:x}:1"));
         let mut known = known(links.chain((0..60).map(|n| format!("172.17.{n}.1"))));
         known.given = (0..GIVEN_MAX).map(|n| format!("n{n}.example")).collect();
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_of_hosts_has_the_full_name() {
+    fn the_hosts_file_provides_the_fully_qualified_name() {
         let hosts =
             "127.0.0.1 localhost\n127.0.1.1\tmon.example.org mon # ours\n10.0.0.9 other # mon\n";
         let own = ["mon".to_owned()];

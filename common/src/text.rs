@@ -12,7 +12,7 @@
 
 use std::borrow::Cow;
 
-const MARK: char = '\u{feff}';
+const BOM: char = '\u{feff}';
 
 /// A decoding error. Messages never quote the input, which may be a secret.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -146,7 +146,7 @@ pub fn line(text: &str) -> Result<&str, InvalidValue> {
 }
 
 fn trimmed(text: &str) -> &str {
-    text.trim_matches(|c: char| c.is_whitespace() || c == MARK)
+    text.trim_matches(|c: char| c.is_whitespace() || c == BOM)
 }
 
 fn unquoted(text: &str) -> &str {
@@ -180,7 +180,7 @@ impl Lookalike {
             '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{3000}' => {
                 ("a non-standard space", Some(' '))
             }
-            MARK => ("a byte order mark", None),
+            BOM => ("a byte order mark", None),
             '\u{200b}'..='\u{200d}' | '\u{2060}' => ("a zero-width character", None),
             '\u{ad}' => ("a soft hyphen", None),
             '\u{61c}'
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_says_the_encoding_and_is_no_part_of_the_text() {
+    fn a_bom_selects_the_encoding_and_is_removed() {
         for text in ["a: Störung\r\nb: 支付 😀\n", ""] {
             let marked = format!("\u{feff}{text}");
             assert_eq!(decode(text.as_bytes()).unwrap(), text);
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_page_is_named_with_its_place() {
+    fn a_legacy_encoding_is_reported_with_its_position() {
         let refused = decode(b"a: 1\nname: \xc3\xb6 St\xf6rung\n").unwrap_err();
         assert_eq!(refused.place(), (2, 11));
         let said = refused.to_string();
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_left_is_no_text() {
+    fn corrupt_files_are_rejected() {
         assert_eq!(decode(&[0; 64]), Err(InvalidText::Binary { line: 1 }));
         let torn = decode(b"a: 1\nb: \0\0\0").unwrap_err();
         assert_eq!(torn, InvalidText::Binary { line: 2 });
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_around_a_value_is_no_part_of_it() {
+    fn whitespace_and_quotes_around_a_value_are_removed() {
         for text in [
             "vtk_a",
             "vtk_a\n",
@@ -319,9 +319,10 @@ mod tests {
     }
 
     #[test]
-    fn lookalikes_are_named_with_what_was_meant() {
+    fn lookalikes_are_reported_with_their_replacement() {
         let said = |text: &str| {
-            Lookalike::first(text).map(|(at, lookalike)| format!("{at}: {lookalike}, {}", lookalike.remedy()))
+            Lookalike::first(text)
+                .map(|(at, lookalike)| format!("{at}: {lookalike}, {}", lookalike.remedy()))
         };
         let is = |text: &str, expected: &str| assert_eq!(said(text).as_deref(), Some(expected));
         is(
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_seen_or_joins_letters_may_be_meant() {
+    fn visible_lookalikes_and_script_joiners_are_allowed() {
         let place = |text| Lookalike::first_unseen(text).map(|(at, _)| at);
         assert_eq!(place("https://example.org/wiki/1914–1918_“x”"), None);
         assert_eq!(place("می\u{200c}خواهم"), None);
@@ -356,12 +357,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_panic(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
+        fn decoding_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
             let _ = decode(&bytes).map(|text| value(&text).is_ok());
         }
 
         #[test]
-        fn text_in_utf_8_stays_as_it_is(text in "[^\\x00\u{feff}]{0,40}") {
+        fn utf_8_is_unchanged(text in "[^\\x00\u{feff}]{0,40}") {
             prop_assert_eq!(decode(text.as_bytes()).unwrap(), text.as_str());
         }
     }

@@ -175,14 +175,14 @@ mod tests {
     }
 
     #[test]
-    fn a_time_survives_its_text_form() {
+    fn a_time_round_trips_through_text() {
         let at = Time::from_millis(1_772_359_323_004);
         assert_eq!(at.to_rfc3339(), "2026-03-01T10:02:03.004Z");
         assert_eq!(Time::parse_rfc3339(&at.to_rfc3339()), Ok(at));
     }
 
     #[test]
-    fn a_step_begins_before_the_epoch_as_after_it() {
+    fn floor_rounds_down_before_and_after_the_epoch() {
         let day = Duration::from_hours(24);
         assert_eq!(Time::from_secs(86_401).floor(day), Time::from_secs(86_400));
         assert_eq!(Time::from_secs(-1).floor(day), Time::from_secs(-86_400));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_span_never_runs_backwards() {
+    fn elapsed_time_saturates_at_zero() {
         assert_eq!(Time::from_secs(1).since(Time::from_secs(5)), Duration::ZERO);
         assert_eq!(
             Time::from_secs(5).since(Time::from_secs(1)),

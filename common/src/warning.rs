@@ -34,9 +34,7 @@ pub struct Warning {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WarningAbout {
     /// Responses are slower than the threshold.
-    Degraded {
-        threshold: Duration,
-    },
+    Degraded { threshold: Duration },
     /// Response times are back to normal.
     DegradedCleared {
         /// How long the monitor was degraded.
@@ -121,7 +119,8 @@ impl Warned {
     /// Records a warning for a threshold. Above the limit, evicts the certificate that expires
     /// first.
     pub fn tell(&mut self, expires_at: Time, threshold: Duration) {
-        self.certificates.retain(|&(expiry, _)| expiry != expires_at);
+        self.certificates
+            .retain(|&(expiry, _)| expiry != expires_at);
         self.certificates.push((expires_at, threshold));
         self.certificates.sort_unstable();
         if self.certificates.len() > Self::CERTIFICATES_MAX {
@@ -135,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_told_of_once_for_each_threshold_and_never_of_a_longer_one_again() {
+    fn a_certificate_warns_once_per_threshold_and_never_again_for_a_longer_one() {
         let day = Duration::from_secs(86_400);
         let end = |n: i64| Time::from_secs(1_800_000_000 + n);
         let mut warned = Warned::default();

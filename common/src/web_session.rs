@@ -48,16 +48,16 @@ pub enum LinkRefused {
 #[derive(Debug)]
 struct Link<P> {
     /// `None` once the link has been used.
-    pass: Option<P>,
+    grant: Option<P>,
     project: ProjectId,
-    made: Time,
+    created_at: Time,
 }
 
 #[derive(Debug)]
 struct WebSession<P> {
-    pass: P,
-    began: Time,
-    seen: Time,
+    grant: P,
+    started_at: Time,
+    last_seen: Time,
 }
 
 /// The in-memory links and sessions. `P` is the access that each grants.
@@ -97,14 +97,14 @@ impl<P: Clone + PartialEq> WebSessions<P> {
     pub fn link(&mut self, digest: Digest, grant: P, now: Time) {
         // Keep expired links for a while, to report them as expired rather than unknown.
         self.links
-            .retain(|_, link| now.since(link.made) < 2 * LINK_FOR);
+            .retain(|_, link| now.since(link.created_at) < 2 * LINK_FOR);
         if self.links.len() >= LINKS_MAX {
-            evict(&mut self.links, |link| (link.project, link.made));
+            evict(&mut self.links, |link| (link.project, link.created_at));
         }
         let link = Link {
             project: (self.project_of)(&grant),
-            pass: Some(grant),
-            made: now,
+            grant: Some(grant),
+            created_at: now,
         };
         self.links.insert(digest, link);
     }
@@ -115,9 +115,9 @@ impl<P: Clone + PartialEq> WebSessions<P> {
     /// The link is unknown, used or expired.
     pub fn look(&self, link: &Digest, now: Time) -> Result<(), LinkRefused> {
         let link = self.links.get(link).ok_or(LinkRefused::Unknown)?;
-        match link.pass {
+        match link.grant {
             None => Err(LinkRefused::Used),
-            Some(_) if now.since(link.made) >= LINK_FOR => Err(LinkRefused::Expired),
+            Some(_) if now.since(link.created_at) >= LINK_FOR => Err(LinkRefused::Expired),
             Some(_) => Ok(()),
         }
     }
@@ -129,7 +129,7 @@ impl<P: Clone + PartialEq> WebSessions<P> {
     pub fn follow(&mut self, link: &Digest, now: Time) -> Result<P, LinkRefused> {
         self.look(link, now)?;
         let link = self.links.get_mut(link).ok_or(LinkRefused::Unknown)?;
-        link.pass.take().ok_or(LinkRefused::Used)
+        link.grant.take().ok_or(LinkRefused::Used)
     }
 
     /// Starts a session.
@@ -137,35 +137,43 @@ impl<P: Clone + PartialEq> WebSessions<P> {
         let own = || {
             self.sessions
                 .iter()
-                .filter(|(_, session)| session.pass == grant)
+                .filter(|(_, session)| session.grant == grant)
         };
         if own().count() >= TOKEN_SESSIONS_MAX {
-            let idle = own().min_by_key(|(digest, session)| (session.seen, **digest));
+            let idle = own().min_by_key(|(digest, session)| (session.last_seen, **digest));
             if let Some(digest) = idle.map(|(digest, _)| *digest) {
                 self.sessions.remove(&digest);
             }
         }
         if self.sessions.len() >= SESSIONS_MAX {
-            self.sessions.retain(|_, session| session.is_on(now));
+            self.sessions.retain(|_, session| session.is_active(now));
         }
         if self.sessions.len() >= SESSIONS_MAX {
             let project_of = self.project_of;
-            evict(&mut self.sessions, |it| (project_of(&it.pass), it.seen));
+            evict(&mut self.sessions, |it| {
+                (project_of(&it.grant), it.last_seen)
+            });
         }
         let (started_at, last_seen) = (now, now);
-        self.sessions
-            .insert(digest, WebSession { pass: grant, began: started_at, seen: last_seen });
+        self.sessions.insert(
+            digest,
+            WebSession {
+                grant,
+                started_at,
+                last_seen,
+            },
+        );
     }
 
     /// Returns the grant of an active session and resets its idle timer.
     pub fn request(&mut self, digest: &Digest, now: Time) -> Option<P> {
         let session = self.sessions.get_mut(digest)?;
-        if !session.is_on(now) {
+        if !session.is_active(now) {
             self.sessions.remove(digest);
             return None;
         }
-        session.seen = now;
-        Some(session.pass.clone())
+        session.last_seen = now;
+        Some(session.grant.clone())
     }
 
     /// Ends a session on sign-out.
@@ -175,8 +183,8 @@ impl<P: Clone + PartialEq> WebSessions<P> {
 }
 
 impl<P> WebSession<P> {
-    fn is_on(&self, now: Time) -> bool {
-        now.since(self.seen) < IDLE_FOR && now.since(self.began) < SESSION_FOR
+    fn is_active(&self, now: Time) -> bool {
+        now.since(self.last_seen) < IDLE_FOR && now.since(self.started_at) < SESSION_FOR
     }
 }
 
@@ -218,7 +226,7 @@ struct Failed {
 
 impl Failed {
     /// The count decays by one per `ATTEMPT_EVERY`.
-    fn now(self, now: Time) -> u32 {
+    fn count_at(self, now: Time) -> u32 {
         let decayed = now.since(self.at).as_millis() / ATTEMPT_EVERY.as_millis();
         self.count
             .saturating_sub(u32::try_from(decayed).unwrap_or(u32::MAX))
@@ -232,7 +240,7 @@ impl Attempts {
     /// The peer must wait for the returned duration.
     pub fn may_try(&self, peer: IpAddr, now: Time) -> Result<(), Duration> {
         match self.failed.get(&network(peer)) {
-            Some(failed) if failed.now(now) >= ATTEMPTS_MAX => Err(ATTEMPT_EVERY),
+            Some(failed) if failed.count_at(now) >= ATTEMPTS_MAX => Err(ATTEMPT_EVERY),
             _ => Ok(()),
         }
     }
@@ -246,7 +254,10 @@ impl Attempts {
                 self.failed.remove(&first);
             }
         }
-        let before = self.failed.get(&peer).map_or(0, |failed| failed.now(now));
+        let before = self
+            .failed
+            .get(&peer)
+            .map_or(0, |failed| failed.count_at(now));
         let count = before + 1;
         self.failed.insert(peer, Failed { count, at: now });
     }
@@ -270,7 +281,7 @@ mod tests {
     const T: Time = Time::from_secs(1_000_000);
 
     #[test]
-    fn a_link_lets_in_once_within_its_time() {
+    fn a_link_works_once_until_it_expires() {
         let mut sessions = WebSessions::default();
         sessions.link([1; 32], "admin", T);
         sessions.link([2; 32], "admin", T);
@@ -301,9 +312,14 @@ mod tests {
             }
             // `begin` scans all sessions, which would make this loop slow.
             let (grant, started_at, last_seen) = ((tenant, n), later, later);
-            sessions
-                .sessions
-                .insert(digest, WebSession { pass: grant, began: started_at, seen: last_seen });
+            sessions.sessions.insert(
+                digest,
+                WebSession {
+                    grant,
+                    started_at,
+                    last_seen,
+                },
+            );
         }
         sessions.begin([254; 32], (tenant, SESSIONS_MAX), later);
         assert_eq!(sessions.follow(&[255; 32], later), Ok(operator));
@@ -313,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn links_are_bounded_and_the_oldest_makes_room() {
+    fn the_oldest_link_is_evicted_at_the_limit() {
         let mut sessions = WebSessions::default();
         for n in 0..=u16::try_from(LINKS_MAX).unwrap() {
             let mut digest = [0; 32];
@@ -325,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn many_visits_of_one_pass_end_none_of_another() {
+    fn one_token_cannot_evict_the_sessions_of_another() {
         let mut sessions = WebSessions::default();
         sessions.begin([255; 32], "quiet", T);
         for n in 0..=u16::try_from(TOKEN_SESSIONS_MAX).unwrap() {
@@ -344,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_visit_ends_when_idle_when_old_and_when_signed_out() {
+    fn a_session_ends_when_idle_expired_or_signed_out() {
         let mut sessions = WebSessions::default();
         let hour = Duration::from_hours(1);
         sessions.begin([1; 32], "viewer", T);
@@ -372,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_fails_often_waits_and_nobody_else_does() {
+    fn only_the_failing_peer_is_throttled() {
         let mut attempts = Attempts::default();
         let (one, other) = ("192.0.2.1".parse().unwrap(), "192.0.2.2".parse().unwrap());
         for _ in 0..ATTEMPTS_MAX {

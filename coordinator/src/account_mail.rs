@@ -178,8 +178,8 @@ impl Inner {
         let mut session = self.sessions.open().await?;
         let recipients = std::slice::from_ref(to);
         let replies = session.send(&self.from.email, recipients, message).await;
-        session.leave().await;
-        let rejection = replies?.refused.pop();
+        session.release().await;
+        let rejection = replies?.rejected.pop();
         rejection.map_or(Ok(()), |(_, failure)| Err(failure))
     }
 

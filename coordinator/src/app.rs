@@ -39,7 +39,7 @@ mod term;
 
 use process::Process;
 
-const PART_FAILED: &str = "a critical component of the coordinator failed";
+const COMPONENT_FAILED: &str = "a critical component of the coordinator failed";
 
 /// The settings that only `vigilmon up` uses.
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ pub struct Coordinator {
 
 /// The state of the current leadership term.
 #[derive(Clone)]
-struct Leading {
+struct LeaderState {
     engine: Handle,
     web_sessions: WebSessions,
     demo: Option<Demo>,
@@ -104,13 +104,17 @@ impl Coordinator {
                     embedded::run(Arc::clone(&process), started).boxed()
                 }
                 Some(url) => {
-                    process.folder.check_copied()?;
+                    process.data_dir.check_copied()?;
                     tracing::info!(database = %url, "connecting to the database");
                     process.serve_http(listeners.http, listeners.metrics)?;
                     election::run(Arc::clone(&process), url, listeners.grpc).boxed()
                 }
             };
-            let (http, grpc, data) = (process.http, process.grpc, process.folder.path().display());
+            let (http, grpc, data) = (
+                process.http,
+                process.grpc,
+                process.data_dir.path().display(),
+            );
             tracing::info!(%http, %grpc, %data, "coordinator started");
             let stops_servers = process.servers.stop_token().drop_guard();
             let mut task = JoinSet::new();
@@ -126,7 +130,7 @@ impl Coordinator {
             is_standby = self.process.dispatcher.stands_by() => is_standby,
             () = self.wait(stop) => false,
         };
-        is_standby.then(|| self.process.folder.path().join(context::FILE))
+        is_standby.then(|| self.process.data_dir.path().join(context::FILE))
     }
 
     /// Waits until the coordinator becomes the leader. Returns `None` if it is stopped first.
@@ -139,7 +143,7 @@ impl Coordinator {
             leading = leading.wait_for(Option::is_some) => leading?.clone(),
             () = self.wait(stop) => None,
         };
-        let Some(Leading {
+        let Some(LeaderState {
             engine,
             web_sessions,
             demo,
@@ -157,8 +161,8 @@ impl Coordinator {
             readiness: process.readiness.clone(),
             http: process.http,
             grpc: process.grpc,
-            context: process.folder.path().join(context::FILE),
-            data: process.folder.path().to_owned(),
+            context: process.data_dir.path().join(context::FILE),
+            data: process.data_dir.path().to_owned(),
             public_url: process.public_url.clone(),
             coordinator: self,
         }))
@@ -181,7 +185,7 @@ impl Coordinator {
 
     /// Reloads the settings that can change at runtime: the operator's TLS certificates.
     pub fn change(&self, options: &Options) {
-        self.process.change_certificates(options);
+        self.process.reload_certificates(options);
     }
 
     /// Shuts down gracefully.
@@ -201,7 +205,7 @@ impl Coordinator {
         while let Some(ended) = self.task.join_next().await {
             ended??;
         }
-        anyhow::ensure!(!servers.has_failed(), PART_FAILED);
+        anyhow::ensure!(!servers.has_failed(), COMPONENT_FAILED);
         tracing::info!("coordinator stopped");
         Ok(())
     }
@@ -245,7 +249,7 @@ impl App {
         Box::pin(async {
             let coordinator = Coordinator::start(options, local, clock).await?;
             let app = coordinator.once_leading(&CancellationToken::new()).await?;
-            app.context(PART_FAILED)
+            app.context(COMPONENT_FAILED)
         })
     }
 

@@ -27,7 +27,7 @@ pub(crate) use seal::show_once;
 /// Maximum length of a channel URL, in bytes.
 const URL_MAX: usize = 2048;
 /// Maximum number of recipients per channel.
-const RECEIVERS_MAX: usize = 50;
+const RECIPIENTS_MAX: usize = 50;
 const SECRET_PREFIX: &str = "whsec_";
 /// Decoded length of a signing secret, per the Standard Webhooks specification.
 const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
@@ -92,7 +92,7 @@ impl Checker {
             };
             problems.add(&field, denied.to_string(), remedy);
         }
-        let shown = shown(&url);
+        let shown = redact_url(&url);
         let sealed = Sealed(self.key.seal(text.as_bytes()));
         problems.or((shown, sealed))
     }
@@ -136,9 +136,13 @@ impl Checker {
                 MAIL_REMEDY,
             );
         }
-        if to.is_empty() || to.len() > RECEIVERS_MAX {
+        if to.is_empty() || to.len() > RECIPIENTS_MAX {
             let message = format!("has {}", counted(to.len(), "recipient"));
-            problems.add("email.to", message, format!("specify 1 to {RECEIVERS_MAX}"));
+            problems.add(
+                "email.to",
+                message,
+                format!("specify 1 to {RECIPIENTS_MAX}"),
+            );
         }
         let mut seen = BTreeSet::new();
         let mut recipients = Vec::new();
@@ -152,9 +156,11 @@ impl Checker {
             };
             if address::needs_utf8(&address::wire_form(&address))
                 && let Some(smtp) = &self.mail
-                && let Some((reason, remedy)) = cached_problem.get_or_insert_with(|| refuses_utf8(smtp))
+                && let Some((reason, remedy)) =
+                    cached_problem.get_or_insert_with(|| smtputf8_problem(smtp))
             {
-                let message = format!("`{text}` has non-ASCII characters before the @, and {reason}");
+                let message =
+                    format!("`{text}` has non-ASCII characters before the @, and {reason}");
                 problems.add("email.to", message, *remedy);
             }
             if seen.insert(address::identity(&address)) {
@@ -190,7 +196,7 @@ pub(crate) fn name(text: &str, problems: &mut Problems) -> Option<Name> {
 
 /// The reason and remedy if a non-ASCII local part cannot be used. Blocks on a query to the SMTP
 /// server.
-fn refuses_utf8(smtp: &Smtp) -> Option<(String, &'static str)> {
+fn smtputf8_problem(smtp: &Smtp) -> Option<(String, &'static str)> {
     match Handle::current().block_on(smtp.takes_utf8()) {
         Ok(true) => None,
         Ok(false) => Some((
@@ -234,7 +240,7 @@ fn check_secret(secret: &str) -> Result<(), Problems> {
 }
 
 /// The URL's origin, with `…` in place of any path or query.
-fn shown(url: &Url) -> String {
+fn redact_url(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     let port = url
         .port()

@@ -40,7 +40,7 @@ pub struct CopyArgs {
 
 /// The validated arguments of a copy.
 pub(crate) struct Plan {
-    folder: PathBuf,
+    data_dir: PathBuf,
     database: DatabaseUrl,
     keys: PathBuf,
     is_into_database: bool,
@@ -82,7 +82,7 @@ impl CopyArgs {
             .or(is_into_database.then(|| data_dir.into()));
         Ok(Plan {
             database: DatabaseUrl::parse(&url, flag)?,
-            folder: data_dir.into(),
+            data_dir: data_dir.into(),
             keys: keys.ok_or_else(|| {
                 problem(
                     "--keys",
@@ -100,13 +100,20 @@ impl Plan {
     pub(crate) async fn run(&self, clock: SharedClock) -> anyhow::Result<String> {
         let fresh = Epoch::new(clock.now(), random::bytes());
         let membership = Membership::new(self.database.clone(), clock);
-        let (data_dir, database) = (self.folder.display().to_string(), self.database.to_string());
+        let (data_dir, database) = (
+            self.data_dir.display().to_string(),
+            self.database.to_string(),
+        );
         let (sides, contents, start) = if self.is_into_database {
-            let contents = self.move_in(&membership, fresh).await?;
+            let contents = self.copy_to_database(&membership, fresh).await?;
             ([data_dir, database], contents, "--store".to_owned())
         } else {
             let start = format!("--data {data_dir}, without --store");
-            ([database, data_dir], self.move_out(&membership).await?, start)
+            (
+                [database, data_dir],
+                self.copy_to_directory(&membership).await?,
+                start,
+            )
         };
         let side = |(name, held): (&String, &Contents)| {
             let Contents {
@@ -125,17 +132,17 @@ impl Plan {
         ))
     }
 
-    async fn move_in(
+    async fn copy_to_database(
         &self,
         membership: &Membership,
         fresh: Epoch,
     ) -> anyhow::Result<[Contents; 2]> {
         ensure!(
-            DataDir::has_stores(&self.folder),
+            DataDir::has_stores(&self.data_dir),
             "{} contains no store; specify a coordinator's data directory",
-            self.folder.display()
+            self.data_dir.display()
         );
-        let data_dir = Arc::new(DataDir::open(&self.folder)?);
+        let data_dir = Arc::new(DataDir::open(&self.data_dir)?);
         let keys = Keys::required(&self.keys)?;
         membership.prepare().await?;
         let cluster = membership.read().await?;
@@ -154,11 +161,11 @@ impl Plan {
         // Open the stores as at startup, so that corrupt data is not copied.
         let opened = store::open(&data_dir, fresh, Arc::new(keys.secret.clone())).await?;
         opened.stores.close().await?;
-        self.leading(membership, &cluster, async |session| {
+        self.with_lease(membership, &cluster, async |session| {
             session.set_status(Status::Copying).await?;
             session.set_keys(&keys.fingerprint()).await?;
             let (from, to) = (Arc::clone(&data_dir), Arc::clone(&session));
-            let contents = compared(move || store::copy::into_database(&from, &to)).await;
+            let contents = copy_and_verify(move || store::copy::into_database(&from, &to)).await;
             let contents = contents.context("the copy is incomplete; run the command again")?;
             data_dir.mark_in_database(&self.database)?;
             session.set_status(Status::Open).await?;
@@ -167,8 +174,8 @@ impl Plan {
         .await
     }
 
-    async fn move_out(&self, membership: &Membership) -> anyhow::Result<[Contents; 2]> {
-        backup::is_empty(&self.folder)?;
+    async fn copy_to_directory(&self, membership: &Membership) -> anyhow::Result<[Contents; 2]> {
+        backup::is_empty(&self.data_dir)?;
         let lacks_data = || {
             anyhow::anyhow!(
                 "{} contains no store; specify the database URL that the coordinators use",
@@ -185,10 +192,10 @@ impl Plan {
         let keys = Keys::existing(&self.keys)?.map(|keys| keys.fingerprint());
         ensure!(
             keys.as_ref() == Some(&cluster.keys),
-            keys::not_of(&self.database, &self.keys)
+            keys::wrong_keys_error(&self.database, &self.keys)
         );
-        self.leading(membership, &cluster, async |session| {
-            let data_dir = Arc::new(DataDir::open(&self.folder)?);
+        self.with_lease(membership, &cluster, async |session| {
+            let data_dir = Arc::new(DataDir::open(&self.data_dir)?);
             data_dir.mark_in_database(&self.database)?;
             for name in keys::FILES.into_iter().chain(TOKEN_FILES) {
                 let (from, to) = (self.keys.join(name), data_dir.path().join(name));
@@ -198,7 +205,7 @@ impl Plan {
                 }
             }
             let (from, to) = (Arc::clone(&session), Arc::clone(&data_dir));
-            let contents = compared(move || store::copy::into_folder(&from, &to)).await;
+            let contents = copy_and_verify(move || store::copy::into_folder(&from, &to)).await;
             let contents = contents
                 .context("the copy is incomplete; empty the directory and run the command again")?;
             session.set_status(Status::Moved).await?;
@@ -209,7 +216,7 @@ impl Plan {
     }
 
     /// Runs `work` while holding the lease.
-    async fn leading<T>(
+    async fn with_lease<T>(
         &self,
         membership: &Membership,
         cluster: &Cluster,
@@ -249,7 +256,7 @@ impl Plan {
     }
 }
 
-async fn compared(
+async fn copy_and_verify(
     copy: impl FnOnce() -> Result<[Contents; 2], CopyError> + Send + 'static,
 ) -> anyhow::Result<[Contents; 2]> {
     let [source, target] = tokio::task::spawn_blocking(copy).await??;

@@ -60,7 +60,7 @@ pub fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let result = if arguments.health {
-        ask(&options)
+        check_health(&options)
     } else {
         match telemetry::init(&logging.filter, logging.format) {
             Ok(logs) => serve(&command_line, options, storage, &logs),
@@ -97,7 +97,7 @@ async fn copy(plan: &copy::Plan) -> anyhow::Result<()> {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn ask(options: &Options) -> anyhow::Result<()> {
+async fn check_health(options: &Options) -> anyhow::Result<()> {
     vigilmon_runtime::tls::install_provider();
     health::check(options).await
 }

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_broken_for_the_probes_of_a_region_only() {
+    fn the_site_fails_only_for_checks_from_a_broken_region() {
         let site = DemoSite::default();
         let broken_for = |agent: &str| {
             let mut headers = HeaderMap::new();

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 
 use crate::options::Options;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Requests `/health/live` from the local HTTP server that `options` configures.
 ///
@@ -18,9 +18,9 @@ pub async fn check(options: &Options) -> anyhow::Result<()> {
         .http_certificate
         .as_ref()
         .map_or("http", |_| "https");
-    let url = format!("{scheme}://{}/health/live", from_here(options.http));
+    let url = format!("{scheme}://{}/health/live", connect_address(options.http));
     let client = reqwest::Client::builder()
-        .timeout(PATIENCE)
+        .timeout(REQUEST_TIMEOUT)
         .no_proxy()
         // The certificate does not cover this address, and the request contains no secret.
         .tls_danger_accept_invalid_certs(true)
@@ -35,7 +35,7 @@ pub async fn check(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn from_here(listen: SocketAddr) -> SocketAddr {
+fn connect_address(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),

@@ -19,7 +19,7 @@ pub(crate) struct Keys {
     pub(crate) secret: SecretKey,
     pub(crate) authority: Authority,
     /// The absolute path of the key directory.
-    pub(crate) folder: PathBuf,
+    pub(crate) directory: PathBuf,
 }
 
 impl Keys {
@@ -27,7 +27,10 @@ impl Keys {
     pub(crate) fn open(directory: &Path) -> anyhow::Result<Self> {
         let unusable = |error| {
             let cause = volume::explain_unwritable(directory, &error);
-            anyhow::anyhow!("cannot use the key directory {}: {cause}", directory.display())
+            anyhow::anyhow!(
+                "cannot use the key directory {}: {cause}",
+                directory.display()
+            )
         };
         DirBuilder::new()
             .recursive(true)
@@ -54,7 +57,7 @@ impl Keys {
         Ok(Self {
             secret: SecretKey::open(&directory)?,
             authority: Authority::open(&directory)?,
-            folder: directory,
+            directory,
         })
     }
 
@@ -111,7 +114,7 @@ impl Keys {
 }
 
 /// The error for a directory whose keys are missing or do not match the database.
-pub(crate) fn not_of(database: &DatabaseUrl, directory: &Path) -> anyhow::Error {
+pub(crate) fn wrong_keys_error(database: &DatabaseUrl, directory: &Path) -> anyhow::Error {
     anyhow::anyhow!(
         "{} does not contain the keys for {database}; copy secret.key, ca.pem and ca.key there \
          from another coordinator of that database, or specify their directory with --keys",

@@ -27,7 +27,7 @@ pub(crate) use usage::{Evictable, Slot, Usage};
 /// (`net.core.somaxconn`).
 pub(crate) const BACKLOG: u32 = 4096;
 /// The delay after a failed accept, which usually means that file descriptors ran out.
-const AGAIN_AFTER: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// How often a full listener looks for a connection to evict.
 const EVICT_RETRY: Duration = Duration::from_millis(50);
 
@@ -60,7 +60,7 @@ pub(crate) struct LimitedListener {
 
 /// Limits the number of concurrent connections.
 pub(crate) struct ConnectionLimit {
-    places: Places,
+    slots: ConnectionSlots,
     intake: IntakeStatus,
     /// Whether the last accept failed.
     is_failing: bool,
@@ -80,12 +80,12 @@ fn evict_after(max: usize) -> Duration {
 
 /// The connection slots of a listener. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Places {
+pub(crate) struct ConnectionSlots {
     free: Arc<Semaphore>,
     max: usize,
 }
 
-impl Places {
+impl ConnectionSlots {
     /// Whether more than half of the slots are in use.
     pub(crate) fn are_scarce(&self) -> bool {
         self.free.available_permits() < self.max / 2
@@ -96,7 +96,7 @@ impl ConnectionLimit {
     #[must_use]
     pub(crate) fn new(max: usize, intake: IntakeStatus) -> Self {
         Self {
-            places: Places {
+            slots: ConnectionSlots {
                 free: Arc::new(Semaphore::new(max)),
                 max,
             },
@@ -115,11 +115,11 @@ impl ConnectionLimit {
     }
 
     pub(crate) fn is_reached(&self) -> bool {
-        self.places.free.available_permits() == 0
+        self.slots.free.available_permits() == 0
     }
 
-    pub(crate) fn places(&self) -> &Places {
-        &self.places
+    pub(crate) fn slots(&self) -> &ConnectionSlots {
+        &self.slots
     }
 
     /// Accepts a connection, which counts toward the limit until the slot is dropped.
@@ -136,7 +136,7 @@ impl ConnectionLimit {
                     self.is_failing = false;
                     return (stream, peer, Slot::new(permit, Arc::clone(&self.idle)));
                 }
-                Err(error) if is_of_one_connection(&error) => {}
+                Err(error) if is_connection_error(&error) => {}
                 Err(error) => {
                     if !std::mem::replace(&mut self.is_failing, true) {
                         tracing::error!(%error, "cannot accept connections");
@@ -144,18 +144,18 @@ impl ConnectionLimit {
                     // Released before the next attempt, which blocks if no client is waiting
                     // anymore.
                     let _reached = self.intake.limit_reached();
-                    sleep(AGAIN_AFTER).await;
+                    sleep(ACCEPT_RETRY).await;
                 }
             }
         }
     }
 
     async fn acquire(&self) -> OwnedSemaphorePermit {
-        let free = || Arc::clone(&self.places.free).acquire_owned();
+        let free = || Arc::clone(&self.slots.free).acquire_owned();
         let permit = match &self.evictions {
             None => free().await,
             Some(evictions) => loop {
-                if self.is_reached() && self.idle.evict(evict_after(self.places.max)) {
+                if self.is_reached() && self.idle.evict(evict_after(self.slots.max)) {
                     evictions.inc();
                 }
                 if let Ok(permit) = timeout(EVICT_RETRY, free()).await {
@@ -168,7 +168,7 @@ impl ConnectionLimit {
 }
 
 /// Whether the error affects only one connection, and not the listener.
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionRefused
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_failure_the_limit_does_not_count_as_reached_until_somebody_connects() {
+    async fn an_accept_failure_does_not_leave_the_limit_marked_as_reached() {
         let intake = IntakeStatus::default();
         let mut limit = ConnectionLimit::new(9, intake.clone());
         let out_of_descriptors = io::Error::from_raw_os_error(24);
@@ -225,7 +225,7 @@ mod tests {
         let mut next = pin!(limit.accept(&mut listener));
         assert!(poll!(&mut next).is_pending());
         assert_eq!(intake.take(), Intake::Full);
-        sleep(AGAIN_AFTER * 2).await;
+        sleep(ACCEPT_RETRY * 2).await;
         assert!(poll!(&mut next).is_pending(), "nobody connects");
         assert_eq!(intake.take(), Intake::Full, "it was since");
         assert_eq!(intake.take(), Intake::Open);

@@ -132,7 +132,7 @@ impl Metrics {
 
     /// Creates the metrics of one leadership term. The HTTP metrics outlive it.
     pub(crate) fn with_http(http: Arc<HttpMetrics>) -> Self {
-        let mut registry = of_process(&http, true);
+        let mut registry = process_registry(&http, true);
         // From half a millisecond to about eight seconds.
         let commit = Histogram::new(exponential_buckets(0.0005, 2.0, 15));
         let metrics = Self {
@@ -188,7 +188,11 @@ impl Metrics {
         registry.register("monitors", "Monitors by status", metrics.monitors.clone());
         metrics.heartbeats.register(&mut registry);
         metrics.mailings.register(&mut registry);
-        registry.register("incidents_open", "Open incidents", metrics.incidents.clone());
+        registry.register(
+            "incidents_open",
+            "Open incidents",
+            metrics.incidents.clone(),
+        );
         registry.register(
             "region_agents",
             "Agents by region and state",
@@ -209,7 +213,10 @@ impl Metrics {
             "Unscheduled checks, such as confirmation checks, that reached no agent",
             metrics.check_now_undelivered.clone(),
         );
-        Self { registry, ..metrics }
+        Self {
+            registry,
+            ..metrics
+        }
     }
 
     /// Counts results of one region and outcome.
@@ -285,12 +292,12 @@ impl Metrics {
 impl HttpMetrics {
     /// Encodes the metrics of a standby coordinator.
     pub(crate) fn render_standby(&self) -> String {
-        render(&of_process(self, false))
+        render(&process_registry(self, false))
     }
 }
 
 /// The metrics that a coordinator has in any role.
-fn of_process(http: &HttpMetrics, is_leader: bool) -> Registry {
+fn process_registry(http: &HttpMetrics, is_leader: bool) -> Registry {
     let mut registry = Registry::with_prefix("vigilmon");
     let build = Info::new(vec![("version", env!("CARGO_PKG_VERSION"))]);
     registry.register("build", "Build information", build);

@@ -39,7 +39,7 @@ pub struct RestoreArgs {
 /// The backup or key is invalid, the directory is not empty, or a write fails. Only a failed write
 /// leaves files behind.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
-    let directory = keys(&args.file, args.keys.as_deref())?;
+    let directory = key_directory(&args.file, args.keys.as_deref())?;
     let key = SecretKey::open(directory)?;
     let read = backup::read(&args.file, &key)?;
     let mut key_files = Vec::new();
@@ -72,7 +72,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
 }
 
 /// The key directory: the specified one, or else the backup's.
-fn keys<'a>(file: &'a Path, specified: Option<&'a Path>) -> anyhow::Result<&'a Path> {
+fn key_directory<'a>(file: &'a Path, specified: Option<&'a Path>) -> anyhow::Result<&'a Path> {
     let backup_directory = match file.parent() {
         Some(directory) if directory != Path::new("") => directory,
         _ => Path::new("."),
@@ -101,13 +101,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_looked_for_beside_the_backup_unless_a_folder_is_named() {
+    fn the_key_directory_defaults_to_that_of_the_backup() {
         let (safe, backup_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let file = backup_directory.path().join("backup");
         fs::write(safe.path().join(secret::FILE), "").unwrap();
-        assert_eq!(keys(&file, Some(safe.path())).unwrap(), safe.path());
+        assert_eq!(
+            key_directory(&file, Some(safe.path())).unwrap(),
+            safe.path()
+        );
 
-        let refused = keys(&file, None).unwrap_err().to_string();
+        let refused = key_directory(&file, None).unwrap_err().to_string();
         assert!(refused.contains("--keys"), "{refused}");
         assert!(
             refused.contains("secret.key is not in the backup's directory"),
@@ -115,9 +118,11 @@ mod tests {
         );
 
         fs::write(backup_directory.path().join(secret::FILE), "").unwrap();
-        assert_eq!(keys(&file, None).unwrap(), backup_directory.path());
+        assert_eq!(key_directory(&file, None).unwrap(), backup_directory.path());
         let empty = tempfile::tempdir().unwrap();
-        let refused = keys(&file, Some(empty.path())).unwrap_err().to_string();
+        let refused = key_directory(&file, Some(empty.path()))
+            .unwrap_err()
+            .to_string();
         assert!(refused.contains("does not exist"), "{refused}");
     }
 }

@@ -32,11 +32,11 @@ const FILE_MAX: u64 = 256;
 /// The version of the ciphertext format.
 const VERSION: u8 = 1;
 /// The key ID is this many bytes of the key's SHA-256 digest.
-const MARK_LEN: usize = 4;
+const KEY_ID_LEN: usize = 4;
 const NONCE_LEN: usize = 12;
 const TAG_LEN: usize = 16;
 /// The length of the version, key ID and nonce.
-const HEAD_LEN: usize = 1 + MARK_LEN + NONCE_LEN;
+const HEAD_LEN: usize = 1 + KEY_ID_LEN + NONCE_LEN;
 
 /// The key that encrypts and decrypts secrets. Cheap to clone.
 #[derive(Clone)]
@@ -44,8 +44,8 @@ pub struct SecretKey(Arc<Inner>);
 
 struct Inner {
     cipher: RandomizedNonceKey,
-    mark: [u8; MARK_LEN],
-    deriving: hmac::Key,
+    key_id: [u8; KEY_ID_LEN],
+    hmac_key: hmac::Key,
 }
 
 /// Why the key cannot be used. Each message names the file and the remedy.
@@ -53,10 +53,7 @@ struct Inner {
 pub enum KeyError {
     /// The file cannot be read or created.
     #[error("cannot use {}: {}", .path.display(), volume::explain_unreadable(.path, .error))]
-    File {
-        path: PathBuf,
-        error: io::Error,
-    },
+    File { path: PathBuf, error: io::Error },
     /// The file is accessible to other users, or to a group that this process is not in.
     #[error("{} is accessible to other users (mode {mode:03o}); run `chmod 600 {}`, or in \
          Kubernetes mount the Secret with `defaultMode: 0440` and set securityContext.fsGroup", .path.display(), .path.display())]
@@ -68,9 +65,7 @@ pub enum KeyError {
     /// The file is not a Vigilmon key file.
     #[error("{} is not a Vigilmon key file; restore it from your copy of the keys (backups do not \
          include it)", .path.display())]
-    Foreign {
-        path: PathBuf,
-    },
+    Foreign { path: PathBuf },
 }
 
 /// A decryption error.
@@ -109,26 +104,26 @@ impl SecretKey {
     #[must_use]
     pub fn from_bytes(key: &[u8; KEY_LEN]) -> Self {
         let cipher = RandomizedNonceKey::new(&AES_256_GCM, key).expect("32 bytes are a key");
-        let mut key_id = [0; MARK_LEN];
-        key_id.copy_from_slice(&digest(&SHA256, key).as_ref()[..MARK_LEN]);
+        let mut key_id = [0; KEY_ID_LEN];
+        key_id.copy_from_slice(&digest(&SHA256, key).as_ref()[..KEY_ID_LEN]);
         let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, key);
         Self(Arc::new(Inner {
             cipher,
-            mark: key_id,
-            deriving: hmac_key,
+            key_id,
+            hmac_key,
         }))
     }
 
     /// The HMAC-SHA256 of `purpose` under this key.
     pub(crate) fn derive(&self, purpose: &[u8]) -> Vec<u8> {
-        hmac::sign(&self.0.deriving, purpose).as_ref().to_vec()
+        hmac::sign(&self.0.hmac_key, purpose).as_ref().to_vec()
     }
 
     /// Encrypts a secret. Each call returns a different ciphertext.
     #[must_use]
     pub fn seal(&self, plain: &[u8]) -> Vec<u8> {
         let mut sealed = vec![VERSION];
-        sealed.extend_from_slice(&self.0.mark);
+        sealed.extend_from_slice(&self.0.key_id);
         let mut text = Vec::with_capacity(plain.len() + TAG_LEN);
         text.extend_from_slice(plain);
         let nonce = self
@@ -154,16 +149,16 @@ impl SecretKey {
         let (head, text) = sealed
             .split_at_checked(HEAD_LEN)
             .ok_or(OpenError::Damaged)?;
-        let (associated_data, nonce) = head.split_at(1 + MARK_LEN);
-        if associated_data[1..] != self.0.mark {
+        let (associated_data, nonce) = head.split_at(1 + KEY_ID_LEN);
+        if associated_data[1..] != self.0.key_id {
             return Err(OpenError::OtherKey);
         }
         let nonce: &[u8; NONCE_LEN] = nonce.try_into().map_err(|_| OpenError::Damaged)?;
         let mut text = Zeroizing::new(text.to_vec());
-        let decrypted = self
-            .0
-            .cipher
-            .open_in_place(nonce.into(), Aad::from(associated_data), &mut text);
+        let decrypted =
+            self.0
+                .cipher
+                .open_in_place(nonce.into(), Aad::from(associated_data), &mut text);
         let length = decrypted.map_err(|_| OpenError::Damaged)?.len();
         text.truncate(length);
         Ok(text)

@@ -16,11 +16,11 @@ mod session;
 pub(crate) mod testkit;
 
 pub use relay::{Authorities, Encryption, Hello, Smtp, URL_FIELD};
-use session::UNUSABLE;
-pub(crate) use session::{Answers, NEEDS_UTF8, SendError, Session, Sessions};
+use session::CONNECTION_FAILED;
+pub(crate) use session::{NEEDS_UTF8, Replies, SendError, Session, Sessions};
 
 /// The timeout for probing the server.
-const REACH_PATIENCE: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Smtp {
     /// Checks that the server accepts a connection and the credentials.
@@ -39,15 +39,15 @@ impl Smtp {
         let sessions = Sessions::new(self.clone()).map_err(|error| error.to_string())?;
         let probe = async {
             let session = sessions.open().await.map_err(|Failure { text, .. }| {
-                let cause = text.strip_prefix(UNUSABLE);
+                let cause = text.strip_prefix(CONNECTION_FAILED);
                 cause.map(str::to_owned).unwrap_or(text)
             })?;
-            let supports_utf8 = session.takes_utf8();
-            session.leave().await;
+            let supports_utf8 = session.supports_utf8();
+            session.release().await;
             Ok(supports_utf8)
         };
-        let result = tokio::time::timeout(REACH_PATIENCE, probe).await;
-        result.unwrap_or_else(|_| Err(format!("no response within {}s", REACH_PATIENCE.as_secs())))
+        let result = tokio::time::timeout(PROBE_TIMEOUT, probe).await;
+        result.unwrap_or_else(|_| Err(format!("no response within {}s", PROBE_TIMEOUT.as_secs())))
     }
 }
 

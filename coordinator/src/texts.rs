@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_never_says_that_all_is_well_while_a_notice_is_open() {
+    fn the_headline_is_never_all_up_while_a_notice_is_open() {
         let texts = Texts::of(Language::English);
         for status in PostStatus::ALL.into_iter().take(3) {
             for measured in [
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_have_two_units_at_most() {
+    fn durations_have_at_most_two_units() {
         let said = |language, seconds| Texts::of(language).span(Duration::from_secs(seconds));
         for (seconds, text) in [
             (0, "1 s"),

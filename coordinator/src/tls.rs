@@ -42,19 +42,13 @@ const SERVER_PROFILE: u32 = 2;
 pub enum TlsError {
     /// A file cannot be read or written.
     #[error("cannot use {path}: {}", volume::explain_unreadable(.path, .error))]
-    File {
-        path: PathBuf,
-        error: io::Error,
-    },
+    File { path: PathBuf, error: io::Error },
     /// A file cannot be parsed.
     #[error(
         "{path} is corrupt: {error}; restore it from a backup, or delete ca.pem and ca.key to \
          create a new CA, and then give the new CA certificate to every agent and CLI client"
     )]
-    Damaged {
-        path: PathBuf,
-        error: String,
-    },
+    Damaged { path: PathBuf, error: String },
     /// Certificate generation failed.
     #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
@@ -135,14 +129,14 @@ impl Authority {
             "Names: {}\nAuthority: {authority}\nProfile: {SERVER_PROFILE}\n",
             names.join(" ")
         );
-        if let Some(kept) = kept(&path, &header) {
+        if let Some(kept) = load_stored(&path, &header) {
             return Ok(kept);
         }
         let (cert, key) = self.sign(names)?;
         let text = format!("{header}{}{}", cert.pem(), key.serialize_pem());
         write(&path, text.as_bytes(), 0o600)?;
         tracing::info!(names = names.join(" "), "gRPC certificate created");
-        served(&cert, &key)
+        server_certificate(&cert, &key)
     }
 
     /// Issues a certificate for these names and addresses.
@@ -151,7 +145,7 @@ impl Authority {
     /// The certificate cannot be created.
     pub fn certificate(&self, names: &[String]) -> Result<Certificate, TlsError> {
         let (cert, key) = self.sign(names)?;
-        served(&cert, &key)
+        server_certificate(&cert, &key)
     }
 
     fn sign(&self, names: &[String]) -> Result<(rcgen::Certificate, KeyPair), TlsError> {
@@ -211,7 +205,7 @@ fn find_ca(pem: &str, der: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Loads the certificate if its file starts with `header`. A corrupt file counts as missing.
-fn kept(path: &Path, header: &str) -> Option<Certificate> {
+fn load_stored(path: &Path, header: &str) -> Option<Certificate> {
     let text = fs::read_to_string(path).ok()?;
     let pem = text.strip_prefix(header)?.as_bytes();
     let chain = vigilmon_runtime::tls::certificates(pem, SERVER_FILE).ok()?;
@@ -219,7 +213,7 @@ fn kept(path: &Path, header: &str) -> Option<Certificate> {
     Certificate::new(chain, key).ok()
 }
 
-fn served(cert: &rcgen::Certificate, key: &KeyPair) -> Result<Certificate, TlsError> {
+fn server_certificate(cert: &rcgen::Certificate, key: &KeyPair) -> Result<Certificate, TlsError> {
     let key = rustls_pki_types::PrivateKeyDer::try_from(key.serialize_der())
         .map_err(|e| rustls::Error::General(e.to_owned()))?;
     Ok(Certificate::new(vec![cert.der().clone()], key)?)
@@ -273,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_authority_is_made_once_and_kept() {
+    fn the_ca_is_created_once_and_reused() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
         let made = Authority::open(dir.path()).unwrap();
@@ -290,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn the_servers_certificate_is_kept_until_its_names_or_the_authority_change() {
+    fn the_server_certificate_is_reused_until_its_names_or_the_ca_change() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(SERVER_FILE);
@@ -318,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_own_certificate_is_selected_from_a_bundle() {
+    fn the_built_in_ca_certificate_is_selected_from_a_bundle() {
         let dir = tempfile::tempdir().unwrap();
         let own = Authority::open(dir.path()).unwrap();
         let other = new_ca_certificate(&new_ca_key().unwrap()).unwrap().pem();
@@ -334,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_start_that_was_cut_off_is_made_good() {
+    fn an_interrupted_first_start_is_completed() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
         Authority::open(dir.path()).unwrap();
@@ -345,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_authority_is_named_with_the_remedy() {
+    fn the_error_for_a_corrupt_ca_includes_the_file_and_the_fix() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(CA_FILE), "no certificate").unwrap();
         fs::write(dir.path().join(CA_KEY_FILE), "no key").unwrap();

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_of_pings_is_short_and_can_be_shown_again() {
+    fn a_ping_token_is_short_and_can_be_decrypted() {
         let key = SecretKey::from_bytes(&[7; 32]);
         let (text, stored) = for_pings(&key);
         assert_eq!((text.len(), stored.until), (GENERATED_TOKEN_LEN, None));
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_digest_is_that_of_the_whole_text() {
+    fn the_digest_covers_the_whole_token() {
         assert_ne!(digest("vtk_a"), digest("vta_a"));
         assert_eq!(digest("vtk_a"), digest("vtk_a"));
     }

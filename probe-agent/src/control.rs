@@ -7,30 +7,30 @@ use crate::link::{Dialer, InvalidLink};
 use crate::options::Options;
 
 /// The capacity of the command queue. Senders wait when it is full.
-pub(crate) const ORDERS_MAX: usize = 4;
+pub(crate) const COMMANDS_MAX: usize = 4;
 
 /// A command for the runner.
 #[derive(Debug)]
-pub(crate) enum Order {
+pub(crate) enum ControlCommand {
     /// Requests a reply as proof of liveness.
-    Answer(oneshot::Sender<()>),
+    Ping(oneshot::Sender<()>),
     /// Replaces the dialer and its token for future connections.
-    Dial(Box<Dialer>, Secret),
+    SetDialer(Box<Dialer>, Secret),
 }
 
 /// A handle for controlling a running agent. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Control(mpsc::Sender<Order>);
+pub struct Control(mpsc::Sender<ControlCommand>);
 
 impl Control {
-    pub(crate) const fn new(commands: mpsc::Sender<Order>) -> Self {
+    pub(crate) const fn new(commands: mpsc::Sender<ControlCommand>) -> Self {
         Self(commands)
     }
 
     /// A liveness check: whether the runner still responds.
     pub async fn answers(&self) -> bool {
         let (reply, response) = oneshot::channel();
-        self.0.send(Order::Answer(reply)).await.is_ok() && response.await.is_ok()
+        self.0.send(ControlCommand::Ping(reply)).await.is_ok() && response.await.is_ok()
     }
 
     /// Uses the token and CAs in `options` for future connections. An established session
@@ -43,7 +43,7 @@ impl Control {
         // Sending fails only if the agent has stopped.
         let _ = self
             .0
-            .send(Order::Dial(dialer, options.token.clone()))
+            .send(ControlCommand::SetDialer(dialer, options.token.clone()))
             .await;
         Ok(())
     }

@@ -25,17 +25,17 @@ use crate::metrics::Metrics;
 use crate::runner::Status;
 
 /// The timeout of `--health`.
-const PATIENCE: Duration = Duration::from_secs(5);
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
-struct Seen {
+struct AppState {
     status: watch::Receiver<Status>,
     metrics: Arc<Metrics>,
 }
 
 /// Serves `/metrics`, `/health/live` and `/health/ready` of an agent until `tasks` stop.
 pub fn open(listener: TcpListener, agent: &Agent, tasks: &Supervisor) {
-    let state = Seen {
+    let state = AppState {
         status: agent.status(),
         metrics: agent.metrics(),
     };
@@ -57,7 +57,7 @@ async fn live() -> impl IntoResponse {
     Json(serde_json::json!({ "status": "live" }))
 }
 
-async fn ready(State(state): State<Seen>) -> impl IntoResponse {
+async fn ready(State(state): State<AppState>) -> impl IntoResponse {
     if state.status.borrow().connected {
         return (
             StatusCode::OK,
@@ -69,7 +69,7 @@ async fn ready(State(state): State<Seen>) -> impl IntoResponse {
     (StatusCode::SERVICE_UNAVAILABLE, Json(body))
 }
 
-async fn metrics(State(state): State<Seen>, request: HeaderMap) -> impl IntoResponse {
+async fn metrics(State(state): State<AppState>, request: HeaderMap) -> impl IntoResponse {
     let accept = request.get_all(ACCEPT).iter();
     let format = Format::negotiate(accept.filter_map(|value| value.to_str().ok()));
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "accept")];
@@ -81,9 +81,12 @@ async fn metrics(State(state): State<Seen>, request: HeaderMap) -> impl IntoResp
 /// # Errors
 /// The agent does not respond, or returns an error status.
 pub async fn ask(listen: SocketAddr) -> anyhow::Result<()> {
-    let address = from_here(listen);
-    let result = tokio::time::timeout(PATIENCE, status(address)).await;
-    let timeout_message = format!("no response from {address} within {}s", PATIENCE.as_secs());
+    let address = local_address(listen);
+    let result = tokio::time::timeout(HEALTH_TIMEOUT, status(address)).await;
+    let timeout_message = format!(
+        "no response from {address} within {}s",
+        HEALTH_TIMEOUT.as_secs()
+    );
     let status = result.context(timeout_message)??;
     anyhow::ensure!(status.is_success(), "{address} returned {status}");
     Ok(())
@@ -106,7 +109,7 @@ async fn status(address: SocketAddr) -> anyhow::Result<StatusCode> {
     }
 }
 
-fn from_here(listen: SocketAddr) -> SocketAddr {
+fn local_address(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),
@@ -121,7 +124,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_accept_header_selects_the_metrics_format() {
-        let state = Seen {
+        let state = AppState {
             status: watch::channel(Status::default()).1,
             metrics: Arc::new(Metrics::new("eu-west")),
         };

@@ -36,7 +36,7 @@ use check::references::WithReferences;
 use check::{Checker, CheckerError};
 use link::Dialer;
 use probe::Probe;
-use runner::{Parts, Runner, STOP_WITHIN};
+use runner::{Parts, Runner, SHUTDOWN_TIMEOUT};
 use storage::Storage;
 use time::AgentClock;
 
@@ -126,7 +126,7 @@ impl Agent {
         let dialer = Dialer::new(&options)?;
         let tasks = supervisor.child();
         let (sender, status) = watch::channel(Status::default());
-        let (control, orders) = mpsc::channel(control::ORDERS_MAX);
+        let (control, orders) = mpsc::channel(control::COMMANDS_MAX);
         let metrics = Arc::new(Metrics::new(options.region.as_str()));
         info!(agent = %options.name, region = %options.region, checks = options.limits.checks, "agent starting");
         let capabilities = probe.capabilities().into_iter();
@@ -150,7 +150,7 @@ impl Agent {
             supervisor: tasks.clone(),
             status: sender,
             metrics: Arc::clone(&metrics),
-            orders,
+            commands: orders,
         });
         let stop = tasks.stop_token();
         tasks.spawn("agent", Policy::Critical, async move {
@@ -193,7 +193,7 @@ impl Agent {
     /// Shuts down gracefully: stops starting checks, flushes results and closes the stream. Returns
     /// whether all tasks finished before the timeout.
     pub async fn stop(self) -> bool {
-        self.tasks.shut_down(STOP_WITHIN * 2).await
+        self.tasks.shut_down(SHUTDOWN_TIMEOUT * 2).await
     }
 }
 

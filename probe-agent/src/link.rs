@@ -11,7 +11,7 @@ mod streams;
 
 pub(crate) use dial::Dialer;
 pub use dial::InvalidLink;
-pub(crate) use streams::{Backfill, Cause, Connection, Event, Happened, Jammed};
+pub(crate) use streams::{Backfill, Cause, Connection, Event, QueueFull, StreamEventKind};
 
 #[cfg(test)]
 mod tests;

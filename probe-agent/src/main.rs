@@ -43,7 +43,7 @@ fn main() -> ExitCode {
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(anyhow::Error::from);
     if flags.health {
-        return match runtime.and_then(|runtime| runtime.block_on(ask(&plan))) {
+        return match runtime.and_then(|runtime| runtime.block_on(check_health(&plan))) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
                 complain(&format!("error: {error:#}\n"));
@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     }
 }
 
-async fn ask(plan: &Plan) -> anyhow::Result<()> {
+async fn check_health(plan: &Plan) -> anyhow::Result<()> {
     let listen = plan
         .metrics
         .context("--health requires the agent's listen address; set --metrics")?;

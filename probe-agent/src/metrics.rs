@@ -83,7 +83,7 @@ impl Metrics {
         }
     }
 
-    pub(crate) fn checked(&self, outcome: &'static str) {
+    pub(crate) fn record_check(&self, outcome: &'static str) {
         self.checks.get_or_create(&OutcomeLabel { outcome }).inc();
     }
 

@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_coordinator_is_an_https_address_and_nothing_more() {
+    fn a_coordinator_url_has_only_https_scheme_host_and_port() {
         let parse = |text: &str| Coordinators::parse(&[text]);
         for good in [
             "https://localhost:8441",

@@ -24,23 +24,23 @@ use vigilmon_common::session::messages::{CoordinatorMessage, Leave, Welcome};
 use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 
-use crate::control::Order;
-use crate::link::{Backfill, Cause, Connection, Dialer, Event, Happened};
+use crate::control::ControlCommand;
+use crate::link::{Backfill, Cause, Connection, Dialer, Event, StreamEventKind};
 use crate::metrics::Metrics;
 use crate::probe::Probe;
 use crate::storage::{self, Storage};
 use crate::time::AgentClock;
-use checks::{Ended, Made, OVERDUE_EVERY, Underway};
+use checks::{CheckTaskResult, FinishedCheck, OVERDUE_SCAN_INTERVAL, RunningCheck};
 use warnings::Warnings;
 
 /// Capacity of the stream event queue. Streams wait when it is full.
 const EVENTS_MAX: usize = 1024;
 /// Timeout for the entire graceful shutdown.
-pub(crate) const STOP_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long shutdown waits for running checks. The remaining time is for delivering results.
-const CHECKS_END_WITHIN: Duration = Duration::from_secs(3);
+const CHECK_DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the coordinator may take to close the stream after the last message.
-const CLOSE_WITHIN: Duration = Duration::from_millis(500);
+const STREAM_CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The status of a running agent.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -65,7 +65,7 @@ pub(crate) struct Parts<P> {
     pub(crate) supervisor: Supervisor,
     pub(crate) status: watch::Sender<Status>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) orders: mpsc::Receiver<Order>,
+    pub(crate) commands: mpsc::Receiver<ControlCommand>,
 }
 
 /// The owner of the agent's state.
@@ -78,20 +78,20 @@ pub(crate) struct Runner<P> {
     supervisor: Supervisor,
     status: watch::Sender<Status>,
     metrics: Arc<Metrics>,
-    orders: mpsc::Receiver<Order>,
+    commands: mpsc::Receiver<ControlCommand>,
     scheduler: Scheduler,
     session: AgentEnd,
     /// Session effects that are still to be performed, in order.
-    wanted: VecDeque<agent::Effect>,
-    checks: JoinSet<Made>,
-    underway: HashMap<Id, Underway>,
+    pending_effects: VecDeque<agent::Effect>,
+    checks: JoinSet<FinishedCheck>,
+    running: HashMap<Id, RunningCheck>,
     /// The timer for the next scan for hung checks.
     overdue: Pin<Box<Sleep>>,
     connection: Option<Connection>,
     backfill: Option<Backfill>,
     streams: u64,
     events: mpsc::Receiver<Event>,
-    report: mpsc::Sender<Event>,
+    event_sender: mpsc::Sender<Event>,
     stopping: Option<Duration>,
     warnings: Warnings,
     /// The system time minus the coordinator's latest timestamp, when that arrived.
@@ -99,10 +99,10 @@ pub(crate) struct Runner<P> {
 }
 
 /// The event that woke the runner.
-enum Turn {
+enum Wakeup {
     Link(Event),
-    Checked(Ended),
-    Ordered(Order),
+    Checked(CheckTaskResult),
+    Command(ControlCommand),
     Storage(storage::Event),
     Time,
     Overdue,
@@ -122,18 +122,18 @@ impl<P: Probe> Runner<P> {
             supervisor: parts.supervisor,
             status: parts.status,
             metrics: parts.metrics,
-            orders: parts.orders,
+            commands: parts.commands,
             scheduler: Scheduler::new(parts.limits),
             session: AgentEnd::new(parts.settings, now.wall),
-            wanted: VecDeque::new(),
+            pending_effects: VecDeque::new(),
             checks: JoinSet::new(),
-            underway: HashMap::new(),
-            overdue: Box::pin(tokio::time::sleep(OVERDUE_EVERY)),
+            running: HashMap::new(),
+            overdue: Box::pin(tokio::time::sleep(OVERDUE_SCAN_INTERVAL)),
             connection: None,
             backfill: None,
             streams: 0,
             events,
-            report: event_sender,
+            event_sender,
             stopping: None,
             warnings: Warnings::default(),
             clock_lead_millis: 0,
@@ -152,16 +152,16 @@ impl<P: Probe> Runner<P> {
     }
 
     /// Waits for the next event without changing state.
-    async fn select(&mut self, stop: &CancellationToken) -> Turn {
+    async fn select(&mut self, stop: &CancellationToken) -> Wakeup {
         let sleep = self.until_next_wake();
         tokio::select! {
-            event = self.events.recv() => event.map_or(Turn::Time, Turn::Link),
-            Some(ended) = self.checks.join_next_with_id() => Turn::Checked(ended),
-            Some(order) = self.orders.recv() => Turn::Ordered(order),
-            Some(event) = Storage::event(self.storage.as_mut()) => Turn::Storage(event),
-            () = tokio::time::sleep(sleep) => Turn::Time,
-            () = self.overdue.as_mut(), if !self.underway.is_empty() => Turn::Overdue,
-            () = stop.cancelled(), if self.stopping.is_none() => Turn::Stop,
+            event = self.events.recv() => event.map_or(Wakeup::Time, Wakeup::Link),
+            Some(ended) = self.checks.join_next_with_id() => Wakeup::Checked(ended),
+            Some(order) = self.commands.recv() => Wakeup::Command(order),
+            Some(event) = Storage::event(self.storage.as_mut()) => Wakeup::Storage(event),
+            () = tokio::time::sleep(sleep) => Wakeup::Time,
+            () = self.overdue.as_mut(), if !self.running.is_empty() => Wakeup::Overdue,
+            () = stop.cancelled(), if self.stopping.is_none() => Wakeup::Stop,
         }
     }
 
@@ -173,31 +173,33 @@ impl<P: Probe> Runner<P> {
         let storage = self.storage.as_ref();
         let storage = storage.and_then(|storage| storage.next_wake(&self.session, now.wall));
         let storage = storage.map(|at| at.since(now.wall));
-        let end = self.stopping.map(|since| after(since + STOP_WITHIN));
-        let checks_timeout = self.stopping.map(|since| after(since + CHECKS_END_WITHIN));
+        let end = self.stopping.map(|since| after(since + SHUTDOWN_TIMEOUT));
+        let checks_timeout = self
+            .stopping
+            .map(|since| after(since + CHECK_DRAIN_TIMEOUT));
         let checks_timeout = checks_timeout.filter(|left| !left.is_zero());
         let schedule = schedule.filter(|_| self.stopping.is_none());
         [schedule, session, storage, end, checks_timeout]
             .into_iter()
             .flatten()
             .min()
-            .unwrap_or(STOP_WITHIN)
+            .unwrap_or(SHUTDOWN_TIMEOUT)
     }
 
-    fn apply(&mut self, wakeup: Turn) {
+    fn apply(&mut self, wakeup: Wakeup) {
         match wakeup {
-            Turn::Link(event) => self.link(event),
-            Turn::Checked(ended) => {
+            Wakeup::Link(event) => self.on_stream_event(event),
+            Wakeup::Checked(ended) => {
                 let mut next = Some(ended);
                 // Checks that start together tend to finish together, so handle them as a batch.
                 while let Some(ended) = next {
-                    self.checked(ended);
+                    self.on_check_finished(ended);
                     next = self.checks.try_join_next_with_id();
                 }
             }
             // The caller may have stopped waiting.
-            Turn::Ordered(Order::Answer(reply)) => drop(reply.send(())),
-            Turn::Ordered(Order::Dial(dialer, token)) => {
+            Wakeup::Command(ControlCommand::Ping(reply)) => drop(reply.send(())),
+            Wakeup::Command(ControlCommand::SetDialer(dialer, token)) => {
                 let is_new = !self.dialer.has_token_of(&dialer);
                 self.dialer = *dialer;
                 if is_new && let Some(storage) = &mut self.storage {
@@ -205,22 +207,22 @@ impl<P: Probe> Runner<P> {
                 }
                 // The current session uses the old token, which may be revoked next.
                 if is_new && self.connection.is_some() {
-                    self.lost(Cause::Connection, "reconnecting with the new token");
+                    self.on_disconnect(Cause::Connection, "reconnecting with the new token");
                 }
             }
-            Turn::Storage(event) => {
+            Wakeup::Storage(event) => {
                 let (storage, now) = (self.storage.as_mut(), self.clock.now().wall);
                 if let Some(saved) = storage.and_then(|storage| storage.on(event, now)) {
                     self.session(agent::Input::Restored(saved));
                 }
             }
-            Turn::Time => {
+            Wakeup::Time => {
                 self.schedule(schedule::Input::Tick);
                 self.session(agent::Input::Tick);
             }
-            Turn::Overdue => self.end_overdue(),
-            Turn::Stop => {
-                info!(running = self.underway.len(), "stopping");
+            Wakeup::Overdue => self.abort_overdue(),
+            Wakeup::Stop => {
+                info!(running = self.running.len(), "stopping");
                 self.stopping = Some(self.clock.now().monotonic);
                 self.session.stop(self.clock.now().wall);
                 // The service manager may kill the process before it has finished stopping.
@@ -235,42 +237,44 @@ impl<P: Probe> Runner<P> {
         self.publish();
     }
 
-    fn link(&mut self, event: Event) {
+    fn on_stream_event(&mut self, event: Event) {
         let from_session = self.connection.as_ref().map(|c| c.stream) == Some(event.stream);
         let from_backfill = self.backfill.as_ref().map(|b| b.stream) == Some(event.stream);
-        match event.what {
-            Happened::Opened(client) if from_session => {
+        match event.kind {
+            StreamEventKind::Opened(client) if from_session => {
                 if let Some(connection) = &mut self.connection {
                     connection.opened(client);
                 }
                 self.session(agent::Input::Connected);
             }
-            Happened::Received(message) if from_session => {
-                self.note(&message);
+            StreamEventKind::Received(message) if from_session => {
+                self.log_session_change(&message);
                 self.compare_clocks(&message);
                 self.session(agent::Input::Received(*message));
             }
-            Happened::Ended { cause, error } if from_session => self.lost(cause, &error),
-            Happened::BackfillAcked(ack) if from_backfill => {
+            StreamEventKind::Ended { cause, error } if from_session => {
+                self.on_disconnect(cause, &error)
+            }
+            StreamEventKind::BackfillAcked(ack) if from_backfill => {
                 self.session(agent::Input::BackfillAcked(ack));
             }
-            Happened::BackfillEnded(error) if from_backfill => {
+            StreamEventKind::BackfillEnded(error) if from_backfill => {
                 warn!(error, "backfill ended early");
                 self.backfill = None;
                 let jitter = random::fraction();
                 self.session(agent::Input::BackfillEnded { jitter });
             }
             // Events from an abandoned stream.
-            Happened::Opened(_)
-            | Happened::Received(_)
-            | Happened::Ended { .. }
-            | Happened::BackfillAcked(_)
-            | Happened::BackfillEnded(_) => {}
+            StreamEventKind::Opened(_)
+            | StreamEventKind::Received(_)
+            | StreamEventKind::Ended { .. }
+            | StreamEventKind::BackfillAcked(_)
+            | StreamEventKind::BackfillEnded(_) => {}
         }
     }
 
     /// Logs the start and the announced end of a session.
-    fn note(&self, message: &CoordinatorMessage) {
+    fn log_session_change(&self, message: &CoordinatorMessage) {
         let coordinator = self.connection.as_ref().map(|c| c.coordinator.as_str());
         match message {
             CoordinatorMessage::Welcome(welcome) => {
@@ -294,7 +298,7 @@ impl<P: Probe> Runner<P> {
         }
     }
 
-    fn lost(&mut self, cause: Cause, error: &str) {
+    fn on_disconnect(&mut self, cause: Cause, error: &str) {
         let refused = cause != Cause::Connection;
         let connection = self.connection.take();
         self.backfill = None;
@@ -308,7 +312,7 @@ impl<P: Probe> Runner<P> {
                 coordinator,
                 error, "coordinator rejected this agent, retrying"
             );
-        } else if self.warnings.is_news(&coordinator, error, now) {
+        } else if self.warnings.should_log(&coordinator, error, now) {
             warn!(coordinator, error, "cannot reach the coordinator");
         }
         let jitter = random::fraction();
@@ -324,7 +328,7 @@ impl<P: Probe> Runner<P> {
         let gauge = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         self.metrics.connected.set(i64::from(connected));
         self.metrics.monitors.set(gauge(monitors));
-        self.metrics.running.set(gauge(self.underway.len()));
+        self.metrics.running.set(gauge(self.running.len()));
         self.metrics.unacked.set(gauge(self.session.unacked()));
         let dropped = self.session.dropped();
         self.metrics
@@ -344,10 +348,10 @@ impl<P: Probe> Runner<P> {
             return false;
         };
         let waited = self.clock.now().monotonic.saturating_sub(since);
-        let checks_ended = self.underway.is_empty() || waited >= CHECKS_END_WITHIN;
+        let checks_ended = self.running.is_empty() || waited >= CHECK_DRAIN_TIMEOUT;
         // Wait for a reconnection even with local storage, because the agent may never restart.
         let settled = self.session.unacked() == 0 || self.status.borrow().left.is_some();
-        waited >= STOP_WITHIN || (checks_ended && settled)
+        waited >= SHUTDOWN_TIMEOUT || (checks_ended && settled)
     }
 
     /// Closes the stream gracefully, so that the coordinator reads all sent messages.
@@ -359,13 +363,16 @@ impl<P: Probe> Runner<P> {
         connection.finish();
         let closed = async {
             while let Some(event) = self.events.recv().await {
-                if event.stream == connection.stream && matches!(event.what, Happened::Ended { .. })
+                if event.stream == connection.stream
+                    && matches!(event.kind, StreamEventKind::Ended { .. })
                 {
                     return;
                 }
             }
         };
-        let closed = tokio::time::timeout(CLOSE_WITHIN, closed).await.is_ok();
+        let closed = tokio::time::timeout(STREAM_CLOSE_TIMEOUT, closed)
+            .await
+            .is_ok();
         info!(closed, unacked = self.session.unacked(), "agent stopped");
     }
 }

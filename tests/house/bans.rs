@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::assert_no_findings;
 use crate::files;
-use crate::none;
 
 /// Crates that must have a single version, because their types cross our crate boundaries.
 const ONE_VERSION: &[&str] = &[
@@ -36,7 +36,7 @@ fn nothing_banned_is_built() {
                 .map(|why| format!("{name}: {why}"))
         })
         .collect();
-    none("deny.toml bans:", &findings);
+    assert_no_findings("deny.toml bans:", &findings);
 }
 
 #[test]
@@ -68,21 +68,21 @@ fn a_crate_is_built_in_one_version_unless_deny_toml_says_why() {
             findings.push(format!("{skip} is skipped, but is not built twice"));
         }
     }
-    none(
+    assert_no_findings(
         "one version each, but for the skips of deny.toml:",
         &findings,
     );
 }
 
 #[test]
-fn what_crosses_our_borders_is_built_in_one_version() {
+fn crates_with_shared_types_are_built_in_one_version() {
     let built = built();
     let findings: Vec<String> = ONE_VERSION
         .iter()
         .filter(|name| built.get(**name).is_some_and(|versions| versions.len() > 1))
         .map(|name| format!("{name}: {:?}", built[*name].keys()))
         .collect();
-    none("their types cross our own borders:", &findings);
+    assert_no_findings("their types cross our own borders:", &findings);
 }
 
 #[test]
@@ -100,11 +100,11 @@ fn every_licence_is_allowed() {
             }
         }
     }
-    none("deny.toml allows no such licence:", &findings);
+    assert_no_findings("deny.toml allows no such licence:", &findings);
 }
 
 #[test]
-fn everything_comes_from_the_registry_or_from_here() {
+fn every_crate_comes_from_the_registry_or_the_workspace() {
     let metadata = files::metadata();
     let packages = metadata["packages"].as_array().expect("it lists packages");
     let findings: Vec<String> = packages
@@ -116,11 +116,11 @@ fn everything_comes_from_the_registry_or_from_here() {
         })
         .map(|package| format!("{} from {}", package["name"], package["source"]))
         .collect();
-    none("no git sources:", &findings);
+    assert_no_findings("no git sources:", &findings);
 }
 
 #[test]
-fn alternatives_and_sums_of_licences_are_read() {
+fn spdx_and_or_expressions_are_evaluated() {
     let allow = BTreeSet::from(["MIT", "ISC"]);
     assert!(allowed("MIT OR GPL-3.0", &allow));
     assert!(allowed("MIT/Apache-2.0", &allow));

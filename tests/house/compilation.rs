@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::{files, none};
+use crate::{assert_no_findings, files};
 
 #[test]
 fn there_are_no_doctests() {
@@ -17,7 +17,7 @@ fn there_are_no_doctests() {
             findings.push(file.path);
         }
     }
-    none(
+    assert_no_findings(
         "doctests are not run; write a unit test, or mark the code block as `text`:",
         &findings,
     );
@@ -39,7 +39,7 @@ fn the_test_runner_enables_the_same_features_as_the_workspace() {
         lines.map(|line| line.replace(" (*)", "")).collect()
     };
     let missing = &features("--workspace") - &features("--package=vigilmon-test-runner");
-    none(
+    assert_no_findings(
         "add these to the dev-dependencies in tests/runner/Cargo.toml:",
         &Vec::from_iter(missing),
     );

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Generated and third-party directories.
-const FOREIGN: &[&str] = &[".git", "target", "vigilmon-data", ".venv", "__pycache__"];
+const IGNORED: &[&str] = &[".git", "target", "vigilmon-data", ".venv", "__pycache__"];
 
 /// The repository's root.
 pub(crate) fn root() -> &'static Path {
@@ -40,7 +40,7 @@ fn walk(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(directory).expect("the repository can be read") {
         let entry = entry.expect("the repository can be read");
         let kind = entry.file_type().expect("the repository can be read");
-        if FOREIGN.iter().any(|name| entry.file_name() == *name) {
+        if IGNORED.iter().any(|name| entry.file_name() == *name) {
             continue;
         }
         if kind.is_dir() {

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::assert_no_findings;
 use crate::files;
-use crate::none;
 
 /// The workspace packages that each package may depend on. Test packages may depend on all.
-const ARROWS: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("vigilmon-common", &[]),
     ("vigilmon-runtime", &["vigilmon-common"]),
     ("vigilmon-proto", &["vigilmon-common"]),
@@ -60,12 +60,12 @@ const CORE_MAY_USE: &[&str] = &[
 ];
 
 /// Crates that the core must not depend on, even transitively.
-const CORE_NEVER: &[&str] = &[
+const CORE_FORBIDDEN: &[&str] = &[
     "tokio", "tonic", "prost", "hyper", "axum", "tracing", "rand", "rustls", "sled", "fjall",
 ];
 
 /// For each coordinator module, the modules that it must not use.
-const PARTS: &[(&str, &[&str])] = &[
+const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     (
         "grpc",
         &["app", "engine", "http", "notify", "rest", "store"],
@@ -91,10 +91,13 @@ const ENGINES: &[&str] = &["sled", "fjall", "tokio_postgres"];
 const POSTGRES_CHECK: (&str, &str) = ("tokio_postgres", "probe-agent/src/check/sql/postgres.rs");
 
 #[test]
-fn packages_depend_on_each_other_only_along_the_arrows() {
+fn packages_have_only_allowed_workspace_dependencies() {
     let mut findings = Vec::new();
-    for (package, dependencies) in ours() {
-        let Some((_, allowed)) = ARROWS.iter().find(|(name, _)| *name == package) else {
+    for (package, dependencies) in workspace_dependencies() {
+        let Some((_, allowed)) = ALLOWED_DEPENDENCIES
+            .iter()
+            .find(|(name, _)| *name == package)
+        else {
             if !TEST_PACKAGES.contains(&&*package) {
                 findings.push(format!("{package} is in no row of the table"));
             }
@@ -106,15 +109,15 @@ fn packages_depend_on_each_other_only_along_the_arrows() {
             }
         }
     }
-    none(
+    assert_no_findings(
         "packages depend along the arrows of ARCHITECTURE.md:",
         &findings,
     );
 }
 
 #[test]
-fn the_core_knows_no_runtime_no_network_and_no_randomness() {
-    let ours = ours();
+fn the_core_has_no_runtime_network_or_randomness_dependency() {
+    let ours = workspace_dependencies();
     let direct = ours["vigilmon-common"]
         .iter()
         .filter(|on| !CORE_MAY_USE.contains(&on.as_str()));
@@ -131,20 +134,20 @@ fn the_core_knows_no_runtime_no_network_and_no_randomness() {
     ]);
     for line in tree.lines() {
         let name = line.split(' ').next().unwrap_or_default();
-        if CORE_NEVER.contains(&name) {
+        if CORE_FORBIDDEN.contains(&name) {
             findings.push(format!("it reaches {name}"));
         }
     }
-    none("vigilmon-common decides, without I/O:", &findings);
+    assert_no_findings("vigilmon-common decides, without I/O:", &findings);
 }
 
 #[test]
-fn each_storage_engine_is_named_by_one_file() {
+fn each_storage_engine_is_used_by_one_file() {
     let mut findings = Vec::new();
     for engine in ENGINES {
         let naming: Vec<String> = files::rust()
             .filter(|file| !file.path.starts_with("tests/") && !file.is_test())
-            .filter(|file| code(&file.text).any(|line| names_path(line, engine)))
+            .filter(|file| code(&file.text).any(|line| uses_crate(line, engine)))
             .map(|file| file.path)
             .filter(|path| (*engine, path.as_str()) != POSTGRES_CHECK)
             .collect();
@@ -152,7 +155,7 @@ fn each_storage_engine_is_named_by_one_file() {
             findings.push(format!("{engine}: {}", naming.join(", ")));
         }
     }
-    none("a storage engine has one file that knows it:", &findings);
+    assert_no_findings("a storage engine has one file that knows it:", &findings);
 }
 
 #[test]
@@ -162,12 +165,12 @@ fn only_the_all_in_one_command_links_coordinator_and_agent() {
         .filter(|file| !file.path.starts_with("coordinator/cli/src/commands/up"))
         .filter(|file| {
             code(&file.text).any(|line| {
-                names_path(line, "vigilmon_coordinator") || names_path(line, "vigilmon_agent")
+                uses_crate(line, "vigilmon_coordinator") || uses_crate(line, "vigilmon_agent")
             })
         })
         .map(|file| file.path)
         .collect();
-    none(
+    assert_no_findings(
         "the CLI speaks the public API; only `up` links the daemons:",
         &findings,
     );
@@ -181,14 +184,14 @@ fn coordinator_modules_depend_only_on_lower_layers() {
             continue;
         };
         let part = inner.split(['/', '.']).next().unwrap_or_default();
-        let Some((_, denied)) = PARTS.iter().find(|(name, _)| *name == part) else {
+        let Some((_, denied)) = FORBIDDEN_IMPORTS.iter().find(|(name, _)| *name == part) else {
             continue;
         };
         // The inputs of the public router constructors are re-exported from `http`.
         let lines = code(&file.text).enumerate();
         for (at, line) in lines.filter(|(_, line)| !line.starts_with("pub use crate::app::site::"))
         {
-            for other in denied.iter().filter(|other| names_part(line, other)) {
+            for other in denied.iter().filter(|other| uses_module(line, other)) {
                 findings.push(format!(
                     "{}: line of code {}: names {other}",
                     file.path,
@@ -197,7 +200,7 @@ fn coordinator_modules_depend_only_on_lower_layers() {
             }
         }
     }
-    none(
+    assert_no_findings(
         "the parts of the coordinator know each other along the arrows:",
         &findings,
     );
@@ -224,11 +227,11 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
             findings.extend(found.map(|text| format!("{}: {text}", file.path)));
         }
     }
-    none("use a context of the API layer instead:", &findings);
+    assert_no_findings("use a context of the API layer instead:", &findings);
 }
 
 /// The workspace packages and their dependencies, excluding dev and build dependencies.
-fn ours() -> BTreeMap<String, BTreeSet<String>> {
+fn workspace_dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let metadata = files::metadata();
     let packages = metadata["packages"].as_array().expect("it lists packages");
     let ours = packages
@@ -257,7 +260,7 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Whether the line contains a path that begins with this crate.
-fn names_path(line: &str, name: &str) -> bool {
+fn uses_crate(line: &str, name: &str) -> bool {
     line.match_indices(name).any(|(at, _)| {
         let before = line[..at].chars().next_back();
         let after = &line[at + name.len()..];
@@ -269,7 +272,7 @@ fn names_path(line: &str, name: &str) -> bool {
 }
 
 /// Whether the line refers to this module of its own crate, including in a braced import.
-fn names_part(line: &str, part: &str) -> bool {
+fn uses_module(line: &str, part: &str) -> bool {
     let direct = format!("crate::{part}");
     line.match_indices(&direct).any(|(at, _)| {
         !line[at + direct.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '_')

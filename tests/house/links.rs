@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
+use crate::assert_no_findings;
 use crate::files::{self, File};
-use crate::none;
 
 const INDEX: &str = "docs/README.md";
 
@@ -89,7 +89,7 @@ fn every_link_and_anchor_exists() {
             }
         }
     }
-    none("these links are broken:", &findings);
+    assert_no_findings("these links are broken:", &findings);
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn every_page_that_other_files_mention_exists() {
             }
         }
     }
-    none("these pages do not exist:", &findings);
+    assert_no_findings("these pages do not exist:", &findings);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn the_index_lists_every_page() {
         .filter(|path| path.starts_with("docs/") && path.ends_with(".md"))
         .filter(|path| path != INDEX && !listed.contains(path))
         .collect();
-    none("add these pages to docs/README.md:", &findings);
+    assert_no_findings("add these pages to docs/README.md:", &findings);
 }
 
 #[test]

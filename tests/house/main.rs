@@ -14,6 +14,6 @@ mod text;
 
 /// Fails if there are findings, and prints one per line.
 #[track_caller]
-fn none(rule: &str, findings: &[String]) {
+fn assert_no_findings(rule: &str, findings: &[String]) {
     assert!(findings.is_empty(), "{rule}\n  {}\n", findings.join("\n  "));
 }

@@ -4,35 +4,38 @@ use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
+use crate::assert_no_findings;
 use crate::files::{self, File};
-use crate::none;
 
 /// The macros that log.
 const LOGGING: &[&str] = &["trace", "debug", "info", "warn", "error", "event"];
 
 #[test]
 fn tests_are_named_as_sentences() {
-    none(
+    assert_no_findings(
         "a test's name does not begin with test_:",
-        &look(|found| &mut found.prefixed),
+        &collect_findings(|found| &mut found.prefixed),
     );
 }
 
 #[test]
 fn no_test_is_ignored() {
-    none("nothing is skipped:", &look(|found| &mut found.ignored));
+    assert_no_findings(
+        "nothing is skipped:",
+        &collect_findings(|found| &mut found.ignored),
+    );
 }
 
 #[test]
 fn log_messages_are_constant_lower_case_and_without_full_stop() {
-    none(
+    assert_no_findings(
         "a log message is constant, lower-case, without full stop; values are fields:",
-        &look(|found| &mut found.messages),
+        &collect_findings(|found| &mut found.messages),
     );
 }
 
 /// Collects one category of findings from all Rust files.
-fn look(kind: fn(&mut Findings) -> &mut Vec<String>) -> Vec<String> {
+fn collect_findings(kind: fn(&mut Findings) -> &mut Vec<String>) -> Vec<String> {
     let mut all = Vec::new();
     for file in files::rust() {
         let mut found = Findings::of(&file);
@@ -106,7 +109,7 @@ impl<'ast> Visit<'ast> for Findings {
             .is_some_and(|last| LOGGING.iter().any(|name| last.ident == name));
         if logs && !self.in_tests {
             let at = called.path.span().start().line;
-            if let Err(why) = judge(&called.tokens) {
+            if let Err(why) = check_log_message(&called.tokens) {
                 self.messages.push(format!("{}:{at}: {why}", self.path));
             }
         }
@@ -115,7 +118,7 @@ impl<'ast> Visit<'ast> for Findings {
 }
 
 /// Validates the arguments of a logging macro.
-fn judge(arguments: &TokenStream) -> Result<(), String> {
+fn check_log_message(arguments: &TokenStream) -> Result<(), String> {
     let Some(message) = message(arguments) else {
         return Err("no message".to_owned());
     };
@@ -163,8 +166,8 @@ fn message(arguments: &TokenStream) -> Option<String> {
 }
 
 #[test]
-fn the_judge_of_messages_knows_good_from_bad() {
-    let judged = |text: &str| judge(&text.parse().unwrap());
+fn the_log_message_check_rejects_only_invalid_messages() {
+    let judged = |text: &str| check_log_message(&text.parse().unwrap());
     assert_eq!(judged(r#"monitor = %id, "monitor saved""#), Ok(()));
     assert_eq!(judged(r#"monitor = %f(a, b), "monitor saved","#), Ok(()));
     assert!(judged(r#""Monitor saved""#).is_err());

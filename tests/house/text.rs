@@ -1,18 +1,18 @@
 //! Text checks: no markers of unfinished work, machine-specific paths or untested fault points.
 
+use crate::assert_no_findings;
 use crate::files;
-use crate::none;
 
 /// Markers of unfinished work.
 const LEFTOVERS: &[&str] = &["TODO", "FIXME", "XXX", "HACK"];
 
 /// Generated and third-party files, which are exempt.
-const FOREIGN: &[&str] = &["Cargo.lock", "LICENSE"];
+const IGNORED: &[&str] = &["Cargo.lock", "LICENSE"];
 
 #[test]
-fn nothing_is_left_for_later() {
+fn no_file_has_a_marker_of_unfinished_work() {
     let here = file!();
-    none(
+    assert_no_findings(
         "no work is left behind in a comment:",
         &lines_with(|line| {
             LEFTOVERS.iter().any(|word| {
@@ -26,9 +26,9 @@ fn nothing_is_left_for_later() {
 }
 
 #[test]
-fn no_file_names_a_place_on_somebodys_machine() {
+fn no_file_contains_a_machine_specific_path() {
     let prefixes = ["work", "root", "home"].map(|directory| format!("/{directory}/"));
-    none(
+    assert_no_findings(
         "paths are relative, or of the system's own folders:",
         &lines_with(|line| {
             prefixes.iter().any(|prefix| {
@@ -43,14 +43,14 @@ fn no_file_names_a_place_on_somebodys_machine() {
 }
 
 #[test]
-fn no_source_cites_a_document_that_is_not_here() {
+fn no_source_cites_a_document_outside_the_repository() {
     let findings: Vec<String> = lines_with(|line| {
         let mut words = line.split(|c: char| !(c.is_alphanumeric() || c == '_'));
         words.any(|word| ["DESIGN", "INTERFACE", "PROMISES"].contains(&word))
     })
     .filter(|finding| !finding.starts_with(file!()))
     .collect();
-    none("whoever reads must find what is cited:", &findings);
+    assert_no_findings("whoever reads must find what is cited:", &findings);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn no_file_names_the_host_of_a_package_registry() {
         ["npmjs", "org"],
     ];
     let hosts = hosts.map(|parts| parts.join("."));
-    none(
+    assert_no_findings(
         "packages come by name through their clients, from wherever these are set up:",
         &lines_with(|line| hosts.iter().any(|host| line.contains(host.as_str())))
             .collect::<Vec<_>>(),
@@ -70,7 +70,7 @@ fn no_file_names_the_host_of_a_package_registry() {
 }
 
 #[test]
-fn every_fault_point_is_passed_by_a_test() {
+fn every_fault_point_is_covered_by_a_test() {
     let named = |text: &str, before: &str| -> Vec<String> {
         let found = text.match_indices(before).filter_map(|(at, _)| {
             let rest = &text[at + before.len()..];
@@ -92,7 +92,7 @@ fn every_fault_point_is_passed_by_a_test() {
                 || !failover.contains(&format!(": \"{point}\","))
         })
         .collect();
-    none(
+    assert_no_findings(
         "restarts.rs and heartbeats/crashes.rs kill at every fault point, and so does cluster/take_over.rs:",
         &findings,
     );
@@ -102,7 +102,7 @@ fn every_fault_point_is_passed_by_a_test() {
 fn lines_with(is_so: impl Fn(&str) -> bool) -> impl Iterator<Item = String> {
     let files = files::all()
         .into_iter()
-        .filter(|file| !FOREIGN.contains(&file.path.as_str()));
+        .filter(|file| !IGNORED.contains(&file.path.as_str()));
     files.flat_map(move |file| {
         let numbered = file.text.lines().enumerate();
         let found: Vec<String> = numbered

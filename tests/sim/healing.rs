@@ -128,8 +128,11 @@ impl<'a> Healing<'a> {
             }
         };
         let in_time = timeout(bound, waiting).await.is_ok();
-        self.sim
-            .require(in_time, invariant, format_args!("{about}, within {bound:?}"));
+        self.sim.require(
+            in_time,
+            invariant,
+            format_args!("{about}, within {bound:?}"),
+        );
     }
 
     fn strike(&self, kind: Kind) {
@@ -374,7 +377,10 @@ impl<'a> Healing<'a> {
             .monitors
             .iter()
             .filter(|(_, spec)| self.watching(spec).contains(&region));
-        let Some(noticed) = in_region.map(|(_, spec)| spec.interval + spec.timeout).max() else {
+        let Some(noticed) = in_region
+            .map(|(_, spec)| spec.interval + spec.timeout)
+            .max()
+        else {
             return;
         };
         if self.sim.world.has_references {

@@ -273,7 +273,8 @@ impl World {
             failures: Some(stable_rng.pick(&[1, 1, 1, 1, 1, 1, 2, 3, 12])),
             successes: Some(stable_rng.pick(&[1, 1, 1, 2, 3])),
             regional_after: Some(secs(rng.pick(&[0, 120, 300, 300]))),
-            down_after: Self::has_down_after(self.seed).then(|| secs(stable_rng.pick(&[3, 45, 200]))),
+            down_after: Self::has_down_after(self.seed)
+                .then(|| secs(stable_rng.pick(&[3, 45, 200]))),
             ..MonitorDraft::default()
         }
     }

@@ -13,10 +13,10 @@ use crate::up::Up;
 pub struct Agent {
     // Drop order: the process first, then the directory with its log.
     process: Process,
-    folder: TempDir,
+    directory: TempDir,
     token: String,
     grpc: Vec<String>,
-    authority: std::path::PathBuf,
+    ca_file: std::path::PathBuf,
     region: String,
     environment: Vec<(String, OsString)>,
 }
@@ -87,10 +87,10 @@ impl Agent {
             &environment,
         );
         Self {
-            folder: directory,
+            directory,
             token,
             grpc,
-            authority: ca_file,
+            ca_file,
             region: region.to_owned(),
             environment,
             process,
@@ -102,7 +102,10 @@ impl Agent {
     pub fn start_from_file(up: &Up, region: &str) -> Self {
         let created = up.cli().ok(&["agent", "token", "add", "--region", region]);
         let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
-        let (file, token) = (directory.path().join("agent.toml"), created.trim().to_owned());
+        let (file, token) = (
+            directory.path().join("agent.toml"),
+            created.trim().to_owned(),
+        );
         let ca_file = up.authority();
         let settings = format!(
             "coordinator = [\"https://{}\"]\nregion = \"{region}\"\nname = \"{region}-1\"\n\
@@ -110,7 +113,8 @@ impl Agent {
             up.grpc(),
             ca_file.display()
         );
-        std::fs::write(directory.path().join("agent.token"), &created).expect("a file can be written");
+        std::fs::write(directory.path().join("agent.token"), &created)
+            .expect("a file can be written");
         std::fs::write(&file, settings).expect("a file can be written");
         let process = Plan::new(programs::vigilmon("vigilmon-agent"))
             .args([OsStr::new("--config"), file.as_os_str()])
@@ -118,10 +122,10 @@ impl Agent {
             .start(&directory.path().join("log"));
         Self {
             process,
-            folder: directory,
+            directory,
             token,
             grpc: vec![up.grpc()],
-            authority: ca_file,
+            ca_file,
             region: region.to_owned(),
             environment: vec![],
         }
@@ -130,21 +134,22 @@ impl Agent {
     /// Starts a second process with the same name and token.
     #[must_use]
     pub fn duplicate(&self) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
+        let directory =
+            TempDir::with_prefix("vigilmon-agent-").expect("a directory can be created");
         let process = launch(
             directory.path(),
             &self.grpc,
-            &self.authority,
+            &self.ca_file,
             &self.region,
             &self.token,
             &self.environment,
         );
         Self {
             process,
-            folder: directory,
+            directory,
             token: self.token.clone(),
             grpc: self.grpc.clone(),
-            authority: self.authority.clone(),
+            ca_file: self.ca_file.clone(),
             region: self.region.clone(),
             environment: self.environment.clone(),
         }
@@ -157,11 +162,11 @@ impl Agent {
     /// Restarts the agent, killing it first if necessary.
     pub fn start_again(&mut self) {
         self.process.kill();
-        let directory = self.folder.path();
+        let directory = self.directory.path();
         self.process = launch(
             directory,
             &self.grpc,
-            &self.authority,
+            &self.ca_file,
             &self.region,
             &self.token,
             &self.environment,

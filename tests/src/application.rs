@@ -14,10 +14,10 @@ use crate::process::{Plan, Process};
 use crate::redis::Redis;
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(60);
-const STOP_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 /// The file that makes an application's job fail or hang. Absent while the job is healthy.
-const MANNER: &str = "manner";
+const JOB_FAULT_FILE: &str = "manner";
 
 /// An application's database and cache.
 pub struct Databases {
@@ -50,7 +50,7 @@ pub enum Manner {
 pub struct Application {
     server: Process,
     port: u16,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Application {
@@ -94,7 +94,7 @@ impl Application {
                 .env("REDIS_URL", format!("redis://127.0.0.1:{unused_port}/0"))
                 .env("HEARTBEAT_URL", heartbeat)
                 .env("JOB_SECONDS", "0.5")
-                .env("JOB_FAULT_FILE", directory.join(MANNER))
+                .env("JOB_FAULT_FILE", directory.join(JOB_FAULT_FILE))
         })
     }
 
@@ -117,9 +117,9 @@ impl Application {
         let mut application = Self {
             server,
             port,
-            folder: directory,
+            directory,
         };
-        wait::until_true(&format!("{name} is well"), START_WITHIN, || {
+        wait::until_true(&format!("{name} is well"), START_TIMEOUT, || {
             application.server.must_run();
             application
                 .get(health_path)
@@ -130,7 +130,7 @@ impl Application {
 
     /// Sets the job's behavior.
     pub fn job(&self, behavior: Manner) {
-        let file = self.folder.path().join(MANNER);
+        let file = self.directory.path().join(JOB_FAULT_FILE);
         match behavior {
             Manner::Well => fs::remove_file(file).expect("it was not well"),
             // Replace the file atomically, because the job may be reading it.
@@ -197,9 +197,9 @@ fn gunicorn(port: u16) -> Plan {
 impl Drop for Application {
     fn drop(&mut self) {
         // A hanging job would block the shutdown.
-        let _ = fs::remove_file(self.folder.path().join(MANNER));
+        let _ = fs::remove_file(self.directory.path().join(JOB_FAULT_FILE));
         // SIGKILL would leave gunicorn's workers running for a while.
         self.server.signal(Signal::TERM);
-        self.server.wait(STOP_WITHIN);
+        self.server.wait(STOP_TIMEOUT);
     }
 }

@@ -106,14 +106,14 @@ pub fn ask(method: reqwest::Method, url: &str, headers: &[(&str, &str)]) -> Opti
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    answered(request)
+    execute(request)
 }
 
 /// Sends a request with a body. Returns `None` if there is no response.
 #[must_use]
 pub fn send(method: reqwest::Method, url: &str, content_type: &str, body: &[u8]) -> Option<Answer> {
     let request = client().request(method, url).body(body.to_vec());
-    answered(request.header(header::CONTENT_TYPE, content_type))
+    execute(request.header(header::CONTENT_TYPE, content_type))
 }
 
 /// Sends a POST request. Returns `None` if there is no response.
@@ -124,7 +124,7 @@ pub fn post(url: &str, headers: &HeaderMap, body: &[u8]) -> Option<Answer> {
     for name in [header::HOST, header::CONTENT_LENGTH] {
         headers.remove(name);
     }
-    answered(client().post(url).headers(headers).body(body.to_vec()))
+    execute(client().post(url).headers(headers).body(body.to_vec()))
 }
 
 fn client() -> &'static reqwest::Client {
@@ -139,7 +139,7 @@ fn client() -> &'static reqwest::Client {
     })
 }
 
-fn answered(request: reqwest::RequestBuilder) -> Option<Answer> {
+fn execute(request: reqwest::RequestBuilder) -> Option<Answer> {
     wait_for(async {
         let response = request.send().await.ok()?;
         let status = response.status().as_u16();

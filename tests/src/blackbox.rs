@@ -12,13 +12,13 @@ use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
 const PROGRAM: &str = "prometheus-blackbox-exporter";
-const START_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An exporter on a loopback port.
 pub struct Exporter {
     // Dropped in this order: the process before its directory.
     process: Process,
-    _folder: TempDir,
+    _directory: TempDir,
     port: u16,
 }
 
@@ -44,13 +44,13 @@ impl Exporter {
             .args([format!("--config.file={}", file.display())])
             .args([format!("--web.listen-address=127.0.0.1:{port}")])
             .start(&directory.path().join("log"));
-        wait::until_true("blackbox_exporter listens", START_WITHIN, || {
+        wait::until_true("blackbox_exporter listens", START_TIMEOUT, || {
             process.must_run();
             process.log().contains("TLS is disabled")
         });
         Self {
             process,
-            _folder: directory,
+            _directory: directory,
             port,
         }
     }

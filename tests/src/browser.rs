@@ -13,7 +13,7 @@ use crate::background::wait_for;
 use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const ARGUMENTS: [&str; 8] = [
     "--headless",
@@ -37,7 +37,7 @@ pub struct Browser {
     session: String,
     // Drop order: the driver and its browser before their directory.
     _driver: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Browser {
@@ -56,7 +56,7 @@ impl Browser {
             .expect("a client can be made");
         let base = format!("http://127.0.0.1:{port}");
         let options = capabilities(&directory.path().join("profile"));
-        let session = wait::until("the browser has started", START_WITHIN, || {
+        let session = wait::until("the browser has started", START_TIMEOUT, || {
             let response = call(&client, &format!("{base}/session"), &options)?;
             response["sessionId"].as_str().map(str::to_owned)
         });
@@ -64,34 +64,34 @@ impl Browser {
             client,
             session: format!("{base}/session/{session}"),
             _driver: driver,
-            _folder: directory,
+            _directory: directory,
         }
     }
 
     /// Opens a page and waits until it is loaded.
     #[track_caller]
     pub fn open(&self, url: &str) {
-        self.ask("url", &json!({ "url": url }));
+        self.command("url", &json!({ "url": url }));
     }
 
     /// Presses Back. Do not navigate with a script: ChromeDriver runs it again if the page is replaced
     /// before it returns.
     #[track_caller]
     pub fn back(&self) {
-        self.ask("back", &json!({}));
+        self.command("back", &json!({}));
     }
 
     /// Presses Forward.
     #[track_caller]
     pub fn forward(&self) {
-        self.ask("forward", &json!({}));
+        self.command("forward", &json!({}));
     }
 
     /// Evaluates a JavaScript expression.
     #[track_caller]
     pub fn eval(&self, expression: &str) -> Value {
         let script = format!("return ({expression});");
-        self.ask("execute/sync", &json!({ "script": script, "args": [] }))
+        self.command("execute/sync", &json!({ "script": script, "args": [] }))
     }
 
     /// The text of the first matching element, or an empty string.
@@ -109,10 +109,10 @@ impl Browser {
     #[track_caller]
     pub fn press(&self, selector: &str) {
         let by = json!({ "using": "css selector", "value": selector });
-        let found = self.ask("element", &by);
+        let found = self.command("element", &by);
         let id = found.as_object().and_then(|found| found.values().next());
         let id = id.and_then(Value::as_str).expect("an element has an id");
-        self.ask(&format!("element/{id}/click"), &json!({}));
+        self.command(&format!("element/{id}/click"), &json!({}));
     }
 
     /// Presses keys on the keyboard. `\u{e004}` is Tab and `\u{e007}` is Enter.
@@ -122,7 +122,7 @@ impl Browser {
             |key: char| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
         let strokes: Vec<Value> = keys.chars().flat_map(stroke).collect();
         let keyboard = json!({ "type": "key", "id": "keyboard", "actions": strokes });
-        self.ask("actions", &json!({ "actions": [keyboard] }));
+        self.command("actions", &json!({ "actions": [keyboard] }));
     }
 
     /// Emulates a screen of this width, with a light or dark color scheme.
@@ -141,7 +141,7 @@ impl Browser {
     #[track_caller]
     #[must_use]
     pub fn errors(&self) -> Vec<String> {
-        let log = self.ask("se/log", &json!({ "type": "browser" }));
+        let log = self.command("se/log", &json!({ "type": "browser" }));
         let entries = log.as_array().cloned().unwrap_or_default();
         let severe = entries.iter().filter(|entry| entry["level"] == "SEVERE");
         severe.map(|entry| entry["message"].to_string()).collect()
@@ -155,7 +155,7 @@ impl Browser {
         let axe = programs::python_file("axe_core_python/axe.min.js");
         let axe = std::fs::read_to_string(axe).expect("it is text");
         let script = format!("{axe};\n{AXE_RUN}");
-        let found = self.ask("execute/sync", &json!({ "script": script, "args": [] }));
+        let found = self.command("execute/sync", &json!({ "script": script, "args": [] }));
         let found = found.as_array().expect("it answers with a list");
         found.iter().map(ToString::to_string).collect()
     }
@@ -163,11 +163,11 @@ impl Browser {
     #[track_caller]
     fn devtools(&self, command: &str, parameters: &Value) {
         let body = json!({ "cmd": command, "params": parameters });
-        self.ask("goog/cdp/execute", &body);
+        self.command("goog/cdp/execute", &body);
     }
 
     #[track_caller]
-    fn ask(&self, path: &str, body: &Value) -> Value {
+    fn command(&self, path: &str, body: &Value) -> Value {
         call(&self.client, &format!("{}/{path}", self.session), body)
             .unwrap_or_else(|| panic!("the browser does not answer {path} {body}"))
     }

@@ -13,7 +13,7 @@ use crate::{namespaces, programs};
 #[derive(Clone)]
 pub struct Cli {
     context: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     within: Vec<OsString>,
     environment: Vec<(String, String)>,
 }
@@ -50,7 +50,7 @@ impl Cli {
     pub fn new(context: &Path, directory: &Path) -> Self {
         Self {
             context: context.to_owned(),
-            folder: directory.to_owned(),
+            directory: directory.to_owned(),
             within: vec![],
             environment: vec![],
         }
@@ -84,7 +84,7 @@ impl Cli {
         let plan = Plan::new(programs::vigilmon("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
-            .folder(&self.folder)
+            .folder(&self.directory)
             .within(&self.within);
         let set = |plan: Plan, (name, value): &(String, String)| plan.env(name, value);
         self.environment.iter().fold(plan, set).command()
@@ -96,7 +96,7 @@ impl Cli {
         Plan::new(programs::vigilmon("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
-            .folder(&self.folder)
+            .folder(&self.directory)
             .within(&self.within)
             .start(out)
     }

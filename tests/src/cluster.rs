@@ -17,7 +17,7 @@ pub struct Cluster {
     pub nodes: Vec<Up>,
     metrics: Vec<u16>,
     url: String,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Cluster {
@@ -29,7 +29,7 @@ impl Cluster {
             nodes: vec![],
             metrics: vec![],
             url: url.to_owned(),
-            folder: directory,
+            directory,
         };
         for _ in 0..count {
             cluster.add(|options| options);
@@ -47,7 +47,7 @@ impl Cluster {
     /// The shared key directory.
     #[must_use]
     pub fn keys(&self) -> PathBuf {
-        self.folder.path().join("keys")
+        self.directory.path().join("keys")
     }
 
     /// The options that a node starts with.
@@ -112,6 +112,8 @@ impl Cluster {
     /// All nodes except one.
     #[must_use]
     pub fn others(&self, excluded: usize) -> Vec<usize> {
-        (0..self.nodes.len()).filter(|node| *node != excluded).collect()
+        (0..self.nodes.len())
+            .filter(|node| *node != excluded)
+            .collect()
     }
 }

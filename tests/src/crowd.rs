@@ -12,7 +12,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 /// The same timeout as in the tutorials' clients.
-const GIVE_UP: Duration = Duration::from_secs(5);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A set of pinging jobs, which stop when it is dropped.
 pub struct Crowd {
@@ -24,7 +24,7 @@ pub struct Crowd {
 struct Job {
     address: String,
     path: String,
-    seen: Mutex<Seen>,
+    stats: Mutex<Seen>,
 }
 
 /// The ping statistics of one job.
@@ -41,9 +41,9 @@ pub struct Seen {
 }
 
 struct Shared {
-    over: AtomicBool,
+    stopped: AtomicBool,
     /// Read-locked by each ping while it is in flight.
-    street: RwLock<()>,
+    in_flight: RwLock<()>,
 }
 
 impl Crowd {
@@ -52,8 +52,8 @@ impl Crowd {
     pub fn start(urls: &[String], interval: Duration) -> Self {
         let jobs: Vec<Arc<Job>> = urls.iter().map(|url| Arc::new(Job::new(url))).collect();
         let shared = Arc::new(Shared {
-            over: AtomicBool::new(false),
-            street: RwLock::new(()),
+            stopped: AtomicBool::new(false),
+            in_flight: RwLock::new(()),
         });
         let work = |job: &Arc<Job>| {
             let (job, shared) = (Arc::clone(job), Arc::clone(&shared));
@@ -69,13 +69,13 @@ impl Crowd {
 
     /// Waits for in-flight pings, and blocks new ones while the guard lives.
     pub fn pause(&self) -> RwLockWriteGuard<'_, ()> {
-        self.shared.street.write().expect("no job panics")
+        self.shared.in_flight.write().expect("no job panics")
     }
 
     /// The statistics of each job, in the order of the URLs.
     #[must_use]
     pub fn seen(&self) -> Vec<Seen> {
-        let seen = |job: &Arc<Job>| job.seen.lock().expect("no job panics").clone();
+        let seen = |job: &Arc<Job>| job.stats.lock().expect("no job panics").clone();
         self.jobs.iter().map(seen).collect()
     }
 
@@ -88,7 +88,7 @@ impl Crowd {
 
 impl Drop for Crowd {
     fn drop(&mut self) {
-        self.shared.over.store(true, Ordering::Relaxed);
+        self.shared.stopped.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
             // A job's panic has already been printed.
             let _ = thread.join();
@@ -103,21 +103,21 @@ impl Job {
         Self {
             address: address.to_owned(),
             path: path.to_owned(),
-            seen: Mutex::default(),
+            stats: Mutex::default(),
         }
     }
 
     fn work(&self, shared: &Shared, interval: Duration) {
         let mut connection = None;
         let mut number = 0;
-        while !shared.over.load(Ordering::Relaxed) {
-            let in_flight = shared.street.read().expect("no job panics");
+        while !shared.stopped.load(Ordering::Relaxed) {
+            let in_flight = shared.in_flight.read().expect("no job panics");
             number += 1;
             let sent = Instant::now();
             let response = self.ping(&mut connection, number);
             let took = sent.elapsed();
             {
-                let mut stats = self.seen.lock().expect("no job panics");
+                let mut stats = self.stats.lock().expect("no job panics");
                 stats.sent = number;
                 match response {
                     Ok(200) => {
@@ -140,20 +140,20 @@ impl Job {
             None => {
                 let stream = TcpStream::connect(&self.address)?;
                 stream.set_nodelay(true)?;
-                stream.set_read_timeout(Some(GIVE_UP))?;
-                stream.set_write_timeout(Some(GIVE_UP))?;
+                stream.set_read_timeout(Some(PING_TIMEOUT))?;
+                stream.set_write_timeout(Some(PING_TIMEOUT))?;
                 cached.insert(BufReader::new(stream))
             }
         };
         let (path, host) = (&self.path, &self.address);
         let request = format!("GET /{path}?rid={number} HTTP/1.1\r\nHost: {host}\r\n\r\n");
         connection.get_mut().write_all(request.as_bytes())?;
-        answer(connection)
+        read_response(connection)
     }
 }
 
 /// Reads a whole response and returns its status code.
-fn answer(connection: &mut impl BufRead) -> io::Result<u16> {
+fn read_response(connection: &mut impl BufRead) -> io::Result<u16> {
     let mut line = String::new();
     let broken = || io::Error::from(io::ErrorKind::UnexpectedEof);
     connection.read_line(&mut line)?;
@@ -184,7 +184,7 @@ mod tests {
     use crate::wait;
 
     #[test]
-    fn every_answered_ping_is_remembered_and_none_is_sent_in_a_pause() {
+    fn successful_pings_are_recorded_and_none_is_sent_while_paused() {
         let target = Target::start();
         let crowd = Crowd::start(&[target.url(), target.url()], Duration::ZERO);
         let limit = Duration::from_secs(10);

@@ -66,7 +66,7 @@ impl Post {
 }
 
 #[derive(Default)]
-struct Desk {
+struct MockState {
     posts: Vec<Post>,
     /// The retry delays in seconds for upcoming requests that will be rate-limited.
     limits: Vec<f64>,
@@ -76,7 +76,7 @@ struct Desk {
 
 /// The mock server, which stops when it is dropped.
 pub struct Discord {
-    served: Served<Desk>,
+    served: Served<MockState>,
 }
 
 impl Discord {
@@ -142,7 +142,7 @@ impl Discord {
 }
 
 async fn by_default(
-    state: State<Shared<Desk>>,
+    state: State<Shared<MockState>>,
     Path((id, secret)): Path<(String, String)>,
     query: Query<HashMap<String, String>>,
     raw: Bytes,
@@ -151,7 +151,7 @@ async fn by_default(
 }
 
 async fn by_version(
-    state: State<Shared<Desk>>,
+    state: State<Shared<MockState>>,
     Path((version, id, secret)): Path<(String, String, String)>,
     query: Query<HashMap<String, String>>,
     raw: Bytes,
@@ -167,7 +167,7 @@ async fn by_version(
 }
 
 fn receive(
-    state: &Shared<Desk>,
+    state: &Shared<MockState>,
     version: Option<u32>,
     hook: (&str, &str),
     query: &HashMap<String, String>,
@@ -177,15 +177,15 @@ fn receive(
     let waits = query.get("wait").is_some_and(|wait| wait == "true");
     let mut state = state.lock();
     let validation = match state.is_deleted {
-        true => Err(Refusal::UnknownWebhook),
-        false => judge(hook, &body),
+        true => Err(Rejection::UnknownWebhook),
+        false => validate(hook, &body),
     };
     let response = match state.limits.is_empty() {
-        false => limited(state.limits.remove(0), version.unwrap_or(DEFAULT_VERSION)),
+        false => rate_limit_response(state.limits.remove(0), version.unwrap_or(DEFAULT_VERSION)),
         true => match validation {
             Ok(()) if waits => Json(json!({ "id": "1", "type": 0 })).into_response(),
             Ok(()) => StatusCode::NO_CONTENT.into_response(),
-            Err(rejection) => refused(&rejection),
+            Err(rejection) => error_response(&rejection),
         },
     };
     state.posts.push(Post {
@@ -199,7 +199,7 @@ fn receive(
 }
 
 /// The response to a rate-limited request.
-fn limited(seconds: f64, version: u32) -> Response {
+fn rate_limit_response(seconds: f64, version: u32) -> Response {
     // The header is a whole number. In later versions, the body has the exact delay.
     let (header, exact) = match version {
         SECONDS_SINCE.. => (seconds.ceil(), json!(seconds)),
@@ -238,24 +238,24 @@ fn limited(seconds: f64, version: u32) -> Response {
 }
 
 #[derive(Debug, Eq, PartialEq)]
-enum Refusal {
+enum Rejection {
     UnknownWebhook,
     EmptyMessage,
     Invalid(&'static str),
 }
 
-fn refused(rejection: &Refusal) -> Response {
+fn error_response(rejection: &Rejection) -> Response {
     let (status, message, code) = match rejection {
-        Refusal::UnknownWebhook => (StatusCode::NOT_FOUND, "Unknown Webhook", 10015),
-        Refusal::EmptyMessage => (
+        Rejection::UnknownWebhook => (StatusCode::NOT_FOUND, "Unknown Webhook", 10015),
+        Rejection::EmptyMessage => (
             StatusCode::BAD_REQUEST,
             "Cannot send an empty message",
             50006,
         ),
-        Refusal::Invalid(_) => (StatusCode::BAD_REQUEST, "Invalid Form Body", 50035),
+        Rejection::Invalid(_) => (StatusCode::BAD_REQUEST, "Invalid Form Body", 50035),
     };
     let mut body = json!({ "message": message, "code": code });
-    if let Refusal::Invalid(field) = rejection {
+    if let Rejection::Invalid(field) = rejection {
         body["errors"] = json!({ "embeds": { "0": { *field: { "_errors": [{
             "code": "BASE_TYPE_BAD_LENGTH",
             "message": "Must be within its limits in length.",
@@ -265,48 +265,48 @@ fn refused(rejection: &Refusal) -> Response {
 }
 
 /// Validates a message as Discord would.
-fn judge((id, secret): (&str, &str), body: &Value) -> Result<(), Refusal> {
+fn validate((id, secret): (&str, &str), body: &Value) -> Result<(), Rejection> {
     if (id, secret) != HOOK {
-        return Err(Refusal::UnknownWebhook);
+        return Err(Rejection::UnknownWebhook);
     }
     let content = body["content"].as_str().unwrap_or_default();
     let embeds = body["embeds"].as_array().cloned().unwrap_or_default();
     if content.is_empty() && embeds.is_empty() {
-        return Err(Refusal::EmptyMessage);
+        return Err(Rejection::EmptyMessage);
     }
     if size(content) > 2000 {
-        return Err(Refusal::Invalid("content"));
+        return Err(Rejection::Invalid("content"));
     }
     if embeds.len() > 10 {
-        return Err(Refusal::Invalid("embeds"));
+        return Err(Rejection::Invalid("embeds"));
     }
     let mut total = 0;
     for embed in &embeds {
         total += embed_size(embed)?;
     }
     if total > TOTAL_MAX {
-        return Err(Refusal::Invalid("total"));
+        return Err(Rejection::Invalid("total"));
     }
     Ok(())
 }
 
 /// Counts the characters of an embed, and checks the limit of each part.
-fn embed_size(embed: &Value) -> Result<usize, Refusal> {
+fn embed_size(embed: &Value) -> Result<usize, Rejection> {
     let part = |value: Option<&Value>, field: &'static str, max: usize| match value {
         None => Ok(0),
         Some(value) => {
-            let text = value.as_str().ok_or(Refusal::Invalid(field))?;
+            let text = value.as_str().ok_or(Rejection::Invalid(field))?;
             let length = size(text);
             if (1..=max).contains(&length) {
                 Ok(length)
             } else {
-                Err(Refusal::Invalid(field))
+                Err(Rejection::Invalid(field))
             }
         }
     };
     let fields = embed["fields"].as_array().cloned().unwrap_or_default();
     if fields.len() > 25 {
-        return Err(Refusal::Invalid("fields"));
+        return Err(Rejection::Invalid("fields"));
     }
     let color = embed.get("color").is_none_or(|color| {
         let color = color.as_u64();
@@ -315,7 +315,7 @@ fn embed_size(embed: &Value) -> Result<usize, Refusal> {
     let is_web = |url: &str| url.starts_with("http://") || url.starts_with("https://");
     let url = embed["url"].as_str().is_none_or(is_web);
     if !color || !url {
-        return Err(Refusal::Invalid("color"));
+        return Err(Rejection::Invalid("color"));
     }
     let mut total = part(embed.get("title"), "title", 256)?;
     total += part(embed.get("description"), "description", 4096)?;
@@ -326,7 +326,7 @@ fn embed_size(embed: &Value) -> Result<usize, Refusal> {
         total += part(needed("value"), "value", 1024)?;
     }
     if total == 0 {
-        return Err(Refusal::EmptyMessage);
+        return Err(Rejection::EmptyMessage);
     }
     Ok(total)
 }
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_is_told_in_the_unit_of_the_version() {
+    fn the_retry_delay_unit_depends_on_the_api_version() {
         let told = |version| {
             let response = limited(1.25, version);
             let header = response.headers()["retry-after"]
@@ -367,11 +367,11 @@ mod tests {
     }
 
     #[test]
-    fn what_discord_refuses_is_refused() {
+    fn invalid_messages_are_rejected_as_by_discord() {
         let embeds = |embeds: Vec<Value>| said(&json!({ "embeds": embeds }));
         assert_eq!(said(&json!({ "content": "x" })), Ok(()));
-        assert_eq!(said(&json!({})), Err(Refusal::EmptyMessage));
-        assert_eq!(embeds(vec![json!({})]), Err(Refusal::EmptyMessage));
+        assert_eq!(said(&json!({})), Err(Rejection::EmptyMessage));
+        assert_eq!(embeds(vec![json!({})]), Err(Rejection::EmptyMessage));
         assert_eq!(embeds(vec![embed(256, 5, 1024)]), Ok(()));
         for (bad, field) in [
             (vec![embed(257, 0, 1)], "title"),
@@ -385,9 +385,9 @@ mod tests {
                 "description",
             ),
         ] {
-            assert_eq!(embeds(bad), Err(Refusal::Invalid(field)), "{field}");
+            assert_eq!(embeds(bad), Err(Rejection::Invalid(field)), "{field}");
         }
         let other = ("1", "2");
-        assert_eq!(judge(other, &json!({})), Err(Refusal::UnknownWebhook));
+        assert_eq!(judge(other, &json!({})), Err(Rejection::UnknownWebhook));
     }
 }

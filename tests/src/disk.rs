@@ -14,7 +14,7 @@ use rustix::process::getuid;
 use crate::process::{Plan, Process};
 use crate::wait;
 
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The file that fills the disk.
 const FILLER: &str = "filler";
 
@@ -43,7 +43,7 @@ impl SmallDisk {
             keeper,
             mounted: directory.to_owned(),
         };
-        wait::until_true("the small disk is there", START_WITHIN, || {
+        wait::until_true("the small disk is there", START_TIMEOUT, || {
             disk.keeper.must_run();
             disk.keeper.log().contains("mounted")
         });

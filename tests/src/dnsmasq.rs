@@ -10,13 +10,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A loopback server that serves only its own records and forwards no queries.
 pub struct Dnsmasq {
     // Drop order: the server before its directory.
     server: Option<Process>,
-    folder: TempDir,
+    directory: TempDir,
     port: u16,
 }
 
@@ -27,7 +27,7 @@ impl Dnsmasq {
     pub fn start(records: &[&str]) -> Self {
         let mut dnsmasq = Self {
             server: None,
-            folder: TempDir::with_prefix("vigilmon-dnsmasq-").expect("a folder can be made"),
+            directory: TempDir::with_prefix("vigilmon-dnsmasq-").expect("a folder can be made"),
             port: ports::free(),
         };
         dnsmasq.start_again(records);
@@ -39,8 +39,8 @@ impl Dnsmasq {
         self.server = None;
         let server = self
             .server
-            .insert(start(self.port, records, self.folder.path()));
-        wait::until_true("dnsmasq answers", START_WITHIN, || {
+            .insert(start(self.port, records, self.directory.path()));
+        wait::until_true("dnsmasq answers", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(("127.0.0.1", self.port)).is_ok()
         });

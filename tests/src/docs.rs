@@ -123,7 +123,11 @@ impl Reader {
     #[track_caller]
     pub fn must(&self, program: &str, arguments: &[&str]) -> String {
         let output = self.run(program, arguments);
-        assert_eq!(output.code, 0, "{}\n{}\n{}", output.line, output.out, output.err);
+        assert_eq!(
+            output.code, 0,
+            "{}\n{}\n{}",
+            output.line, output.out, output.err
+        );
         output.out
     }
 }
@@ -143,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_of_one_language_are_found_in_their_order() {
+    fn code_blocks_of_one_language_are_returned_in_order() {
         let page = "Text.\n\n```sh\na\nb\n```\n\n```console\n$ c\n```\n\n```sh\nd\n```\n";
         assert_eq!(fenced(page, "sh"), ["a\nb\n", "d\n"]);
         assert_eq!(fenced(page, "console"), ["$ c\n"]);

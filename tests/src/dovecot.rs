@@ -10,13 +10,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process, unprivileged_account};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An unprivileged server on loopback.
 pub struct Dovecot {
     // Dropped in this order: the server before its directory.
     _server: Process,
-    _folder: TempDir,
+    _directory: TempDir,
     /// The IMAP port with STARTTLS, and the one with implicit TLS.
     pub imap: [u16; 2],
     /// The POP3 port with STLS, and the one with implicit TLS.
@@ -67,13 +67,13 @@ impl Dovecot {
             .args([file])
             .account(account)
             .start(&directory.path().join("log"));
-        wait::until_true("Dovecot has started", START_WITHIN, || {
+        wait::until_true("Dovecot has started", START_TIMEOUT, || {
             server.must_run();
             server.log().contains("starting up")
         });
         Self {
             _server: server,
-            _folder: directory,
+            _directory: directory,
             imap,
             pop3,
         }

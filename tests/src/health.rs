@@ -9,13 +9,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A server that initially reports SERVING, overall and for the service `shop.v1.Cart`.
 pub struct HealthServer {
     server: Process,
     port: u16,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl HealthServer {
@@ -32,9 +32,9 @@ impl HealthServer {
         let mut health = Self {
             server,
             port,
-            _folder: directory,
+            _directory: directory,
         };
-        wait::until_true("the gRPC server listens", START_WITHIN, || {
+        wait::until_true("the gRPC server listens", START_TIMEOUT, || {
             health.server.must_run();
             health.server.log().contains("listening")
         });

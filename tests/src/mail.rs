@@ -11,10 +11,10 @@ use crate::authority::Authority;
 use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
-const DELIVERY_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The file name of the CA certificate.
-const AUTHORITY: &str = "ca.pem";
+const CA_FILE: &str = "ca.pem";
 
 /// A reply for [`MailServer::refuse`]: the message is stored, but not acknowledged until the next
 /// call.
@@ -36,8 +36,8 @@ pub struct MailServer {
     server: Process,
     port: u16,
     protection: Protection,
-    kept: PathBuf,
-    folder: TempDir,
+    mailbox: PathBuf,
+    directory: TempDir,
 }
 
 /// A message as it was received.
@@ -95,8 +95,8 @@ impl MailServer {
             .args(arguments);
         match protection {
             Protection::None => {}
-            Protection::StartTls => plan = certified(plan, directory.path(), "--starttls"),
-            Protection::Wrapped => plan = certified(plan, directory.path(), "--wrapped"),
+            Protection::StartTls => plan = with_tls(plan, directory.path(), "--starttls"),
+            Protection::Wrapped => plan = with_tls(plan, directory.path(), "--wrapped"),
         }
         if let Some((user, password)) = login {
             plan = plan.args(["--user", user, "--password", password]);
@@ -105,10 +105,10 @@ impl MailServer {
             server: plan.start(&directory.path().join("log")),
             port,
             protection,
-            kept: mailbox,
-            folder: directory,
+            mailbox,
+            directory,
         };
-        wait::until_true("the mail server listens", START_WITHIN, || {
+        wait::until_true("the mail server listens", START_TIMEOUT, || {
             mail.server.must_run();
             mail.server.log().contains("listening")
         });
@@ -150,10 +150,10 @@ impl MailServer {
         let lines = rejections
             .iter()
             .map(|(address, reply)| format!("{address} {reply}\n"));
-        let (new, file) = (self.folder.path().join("new"), "kept.refused");
+        let (new, file) = (self.directory.path().join("new"), "kept.refused");
         // Replace the file atomically, because the server may read it at any time.
         fs::write(&new, lines.collect::<String>()).expect("the folder can be written to");
-        fs::rename(new, self.folder.path().join(file)).expect("it is the same folder");
+        fs::rename(new, self.directory.path().join(file)).expect("it is the same folder");
     }
 
     /// The subjects of one recipient's messages, in order.
@@ -182,7 +182,7 @@ impl MailServer {
     #[track_caller]
     #[must_use]
     pub fn link_to(&self, address: &str, index: usize) -> String {
-        wait::until("the email with the link arrives", DELIVERY_WITHIN, || {
+        wait::until("the email with the link arrives", DELIVERY_TIMEOUT, || {
             self.links_to(address).into_iter().nth(index)
         })
     }
@@ -190,7 +190,7 @@ impl MailServer {
     /// The CA certificate file, if the server uses TLS.
     #[must_use]
     pub fn authority(&self) -> Option<PathBuf> {
-        let file = self.folder.path().join(AUTHORITY);
+        let file = self.directory.path().join(CA_FILE);
         (self.protection != Protection::None).then_some(file)
     }
 
@@ -201,7 +201,7 @@ impl MailServer {
     /// All messages so far, in order.
     #[must_use]
     pub fn messages(&self) -> Vec<Mail> {
-        let mailbox = fs::read_to_string(&self.kept).unwrap_or_default();
+        let mailbox = fs::read_to_string(&self.mailbox).unwrap_or_default();
         // The last line may still be being written.
         let whole = mailbox.rsplit_once('\n').map_or("", |(whole, _)| whole);
         whole
@@ -212,9 +212,9 @@ impl MailServer {
 }
 
 /// Creates a CA and a loopback certificate, and adds the server's TLS arguments.
-fn certified(plan: Plan, directory: &Path, mode_flag: &str) -> Plan {
+fn with_tls(plan: Plan, directory: &Path, mode_flag: &str) -> Plan {
     let authority = Authority::new();
-    fs::write(directory.join(AUTHORITY), authority.pem()).expect("the folder can be written to");
+    fs::write(directory.join(CA_FILE), authority.pem()).expect("the folder can be written to");
     let [certificate, key] = authority.issue(directory, |_| {});
     plan.args([mode_flag, "--cert"])
         .args([certificate])

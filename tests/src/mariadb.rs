@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A server on a free loopback port. It is killed when it is dropped.
 pub struct MariaDb {
@@ -48,7 +48,7 @@ impl MariaDb {
             .args(["--bind-address=127.0.0.1"])
             .args(options)
             .start(&directory.path().join("log"));
-        wait::until_true("MariaDB accepts queries", START_WITHIN, || {
+        wait::until_true("MariaDB accepts queries", START_TIMEOUT, || {
             server.must_run();
             run(&directory, "SELECT 1").status.success()
         });

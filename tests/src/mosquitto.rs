@@ -16,12 +16,12 @@ pub const USER: &str = "ann";
 /// That user's password. It has characters that must be percent-encoded in a URL.
 pub const PASSWORD: &str = "canary p@ss/word";
 
-const START_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running broker. It publishes `$SYS/broker/uptime` every second.
 pub struct Mosquitto {
     _server: Process,
-    folder: TempDir,
+    directory: TempDir,
     /// The port that accepts anonymous clients.
     pub open_port: u16,
     /// The port that requires a login.
@@ -61,13 +61,13 @@ impl Mosquitto {
             .args(["-c", "config"])
             .folder(directory.path())
             .start(&directory.path().join("log"));
-        wait::until_true("Mosquitto listens", START_WITHIN, || {
+        wait::until_true("Mosquitto listens", START_TIMEOUT, || {
             server.must_run();
             server.log().contains(" running")
         });
         Self {
             _server: server,
-            folder: directory,
+            directory,
             open_port,
             login_port,
             tls_port,
@@ -77,7 +77,7 @@ impl Mosquitto {
     /// The path of the CA certificate that issued the broker's certificate.
     #[must_use]
     pub fn ca_file(&self) -> String {
-        self.folder.path().join("ca.pem").display().to_string()
+        self.directory.path().join("ca.pem").display().to_string()
     }
 
     /// Publishes a short retained message, and waits until the broker has stored it.
@@ -97,7 +97,7 @@ impl Mosquitto {
         ];
         let mut replies = [0; 6];
         let exchanged = TcpStream::connect(("127.0.0.1", self.open_port)).and_then(|mut broker| {
-            broker.set_read_timeout(Some(START_WITHIN))?;
+            broker.set_read_timeout(Some(START_TIMEOUT))?;
             broker.write_all(&packets.concat())?;
             broker.read_exact(&mut replies)
         });

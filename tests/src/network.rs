@@ -12,7 +12,7 @@ use rustix::process::getuid;
 use crate::process::{Plan, Process};
 use crate::wait;
 
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// Creates one namespace per argument. `ip netns` registers them in `/run`, which is private here.
 const SCRIPT: &str = "
     mount -t tmpfs tmpfs /run
@@ -53,7 +53,7 @@ impl Network {
             .args(machines)
             .start(log);
         let mut network = Self { keeper };
-        wait::until_true("network namespaces are there", START_WITHIN, || {
+        wait::until_true("network namespaces are there", START_TIMEOUT, || {
             network.keeper.must_run();
             network.keeper.log().contains("joined")
         });

@@ -9,13 +9,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process, unprivileged_account};
 use crate::wait;
 
-const START_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An unprivileged server with a temporary directory.
 pub struct Nginx {
     // Drop order: the server before its directory.
     _server: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Nginx {
@@ -33,20 +33,21 @@ impl Nginx {
         let account = unprivileged_account();
         chown(directory.path(), account, account).expect("root may do that");
         let file = directory.path().join("nginx.conf");
-        fs::write(&file, configuration(port, http_directives, locations)).expect("the folder is ours");
+        fs::write(&file, configuration(port, http_directives, locations))
+            .expect("the folder is ours");
         let mut server = Plan::system("nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([directory.path()])
             .folder(directory.path())
             .account(account)
             .start(&directory.path().join("log"));
-        wait::until_true("nginx answers", START_WITHIN, || {
+        wait::until_true("nginx answers", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
         });
         Self {
             _server: server,
-            _folder: directory,
+            _directory: directory,
         }
     }
 }

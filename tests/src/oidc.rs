@@ -15,7 +15,7 @@ use crate::{ports, programs, wait};
 /// The registered client's secret. It has characters that must be escaped.
 pub const CLIENT_SECRET: &str = "-canary+client:secret/100%";
 const CLIENT_ID: &str = "vigilmon";
-const START_WITHIN: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The differences between providers that a client must support.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -102,7 +102,7 @@ impl Provider {
             .args([settings.to_string()])
             .folder(programs::node_packages())
             .start(&directory.path().join("log"));
-        wait::until_true("the provider listens", START_WITHIN, || {
+        wait::until_true("the provider listens", START_TIMEOUT, || {
             process.must_run();
             process.log().contains("listening")
         });

@@ -13,12 +13,12 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process, unprivileged_account};
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
-const STOP_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A temporary database cluster on its own port.
 pub struct Postgres {
-    folder: TempDir,
+    directory: TempDir,
     account: Option<u32>,
     port: u16,
     server: Option<Process>,
@@ -36,7 +36,7 @@ impl Postgres {
     #[must_use]
     pub fn start_with(settings: impl FnOnce(&Path) -> String) -> Self {
         let mut postgres = Self::empty();
-        postgres.make(
+        postgres.create_data_directory(
             "initdb",
             &["-U", "app", "-A", "trust", "-E", "UTF8", "--locale=C"],
         );
@@ -51,7 +51,7 @@ impl Postgres {
                 .extension()
                 .is_some_and(|extension| extension == "pem")
             {
-                postgres.give(&file.path(), 0o600);
+                postgres.set_owner_and_mode(&file.path(), 0o600);
             }
         }
         postgres.start_again();
@@ -62,7 +62,7 @@ impl Postgres {
     #[must_use]
     pub fn start_standby(&self) -> Self {
         let mut standby = Self::empty();
-        standby.make("pg_basebackup", &["-R", "-c", "fast", "-d", &self.url()]);
+        standby.create_data_directory("pg_basebackup", &["-R", "-c", "fast", "-d", &self.url()]);
         standby.start_again();
         standby
     }
@@ -77,27 +77,27 @@ impl Postgres {
     /// Starts PgBouncer, which accepts one user by SCRAM. Returns its port.
     #[must_use]
     pub fn start_pooler_for(&self, user: &str, password: &str) -> (Process, u16) {
-        let file = self.folder.path().join("users.txt");
+        let file = self.directory.path().join("users.txt");
         fs::write(&file, format!("\"{user}\" \"{password}\"\n")).expect("the folder is ours");
-        self.give(&file, 0o600);
+        self.set_owner_and_mode(&file, 0o600);
         let auth = format!("auth_type = scram-sha-256\nauth_file = {}", file.display());
         self.start_pooler_with(&auth)
     }
 
     fn start_pooler_with(&self, auth: &str) -> (Process, u16) {
-        let (port, file) = (ports::free(), self.folder.path().join("pgbouncer.ini"));
+        let (port, file) = (ports::free(), self.directory.path().join("pgbouncer.ini"));
         let settings = format!(
             "[databases]\npostgres = host=127.0.0.1 port={} user=app\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
              listen_port = {port}\nunix_socket_dir =\n{auth}\npool_mode = transaction\ndefault_pool_size = 2\n",
             self.port
         );
         fs::write(&file, settings).expect("the folder is ours");
-        self.give(&file, 0o600);
+        self.set_owner_and_mode(&file, 0o600);
         let plan = Plan::system("pgbouncer")
             .args([&file])
             .account(self.account);
         let mut pooler = plan.start(&file.with_extension("log"));
-        wait::until_true("PgBouncer listens", START_WITHIN, || {
+        wait::until_true("PgBouncer listens", START_TIMEOUT, || {
             pooler.must_run();
             std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
         });
@@ -107,28 +107,28 @@ impl Postgres {
     fn empty() -> Self {
         let directory = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
         let postgres = Self {
-            folder: directory,
+            directory,
             account: unprivileged_account(),
             port: ports::free(),
             server: None,
         };
-        postgres.give(postgres.folder.path(), 0o700);
+        postgres.set_owner_and_mode(postgres.directory.path(), 0o700);
         postgres
     }
 
     /// Makes the server's account the owner of a file, and sets its mode.
-    fn give(&self, path: &Path, mode: u32) {
+    fn set_owner_and_mode(&self, path: &Path, mode: u32) {
         chown(path, self.account, self.account).expect("root may do that");
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("it is ours");
     }
 
     /// Runs a program that creates the data directory.
-    fn make(&self, program: &str, arguments: &[&str]) {
+    fn create_data_directory(&self, program: &str, arguments: &[&str]) {
         let output = Plan::new(programs::postgres(program))
             .args(arguments)
             .args(["--no-sync", "-D"])
             .args([self.data()])
-            .folder(self.folder.path())
+            .folder(self.directory.path())
             .account(self.account)
             .command()
             .output()
@@ -148,16 +148,16 @@ impl Postgres {
             .args([self.port.to_string()])
             .args([
                 "-k".as_ref(),
-                self.folder.path(),
+                self.directory.path(),
                 "-D".as_ref(),
                 &self.data(),
             ])
-            .folder(self.folder.path())
+            .folder(self.directory.path())
             .account(self.account)
             .start(&log);
         let server = self.server.insert(server);
         let ready = programs::postgres("pg_isready");
-        wait::until_true("PostgreSQL answers", START_WITHIN, || {
+        wait::until_true("PostgreSQL answers", START_TIMEOUT, || {
             server.must_run();
             let mut command = Command::new(&ready);
             command.args([
@@ -177,7 +177,7 @@ impl Postgres {
     pub fn stop(&mut self) {
         let mut server = self.server.take().expect("it runs");
         server.signal(Signal::INT);
-        server.wait(STOP_WITHIN);
+        server.wait(STOP_TIMEOUT);
     }
 
     /// Stops the server immediately, without a checkpoint.
@@ -185,7 +185,7 @@ impl Postgres {
         if let Some(mut server) = self.server.take() {
             // SIGKILL would leak shared memory.
             server.signal(Signal::QUIT);
-            server.wait(STOP_WITHIN);
+            server.wait(STOP_TIMEOUT);
         }
     }
 
@@ -213,12 +213,12 @@ impl Postgres {
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.directory.path().join("data")
     }
 
     fn name(&self) -> String {
         let name = self
-            .folder
+            .directory
             .path()
             .file_name()
             .expect("the folder has a name");

@@ -27,7 +27,7 @@ pub struct Plan {
     environment: Vec<(OsString, OsString)>,
     folder: Option<PathBuf>,
     account: Option<u32>,
-    before: Vec<OsString>,
+    prefix: Vec<OsString>,
 }
 
 impl Plan {
@@ -40,7 +40,7 @@ impl Plan {
             environment: vec![],
             folder: None,
             account: None,
-            before: vec![],
+            prefix: vec![],
         }
     }
 
@@ -82,7 +82,7 @@ impl Plan {
     /// Sets a command prefix, such as `nsenter`.
     #[must_use]
     pub fn within(mut self, prefix: &[OsString]) -> Self {
-        self.before = prefix.to_vec();
+        self.prefix = prefix.to_vec();
         self
     }
 
@@ -97,7 +97,7 @@ impl Plan {
         }
         command
             .arg("--")
-            .args(&self.before)
+            .args(&self.prefix)
             .arg(&self.program)
             .args(&self.arguments)
             .stdin(Stdio::null());

@@ -43,19 +43,19 @@ pub(crate) fn deny_in_quick_test(dependency: &str) {
 /// The file with cargo's JSON messages from the build of the tests.
 #[must_use]
 pub fn build_messages() -> PathBuf {
-    there(place("VIGILMON_TEST_BUILD", "tests/build.json"))
+    existing(configured_path("VIGILMON_TEST_BUILD", "tests/build.json"))
 }
 
 /// The path of a Vigilmon binary.
 #[must_use]
 pub fn vigilmon(name: &str) -> PathBuf {
-    there(place("VIGILMON_TEST_PROGRAMS", "debug").join(name))
+    existing(configured_path("VIGILMON_TEST_PROGRAMS", "debug").join(name))
 }
 
 /// A file that `tests/run deploy` has built, or the directory of these files if the name is empty.
 #[must_use]
 pub fn artifact(name: &str) -> PathBuf {
-    let path = place("VIGILMON_TEST_ARTIFACTS", "tests/deploy").join(name);
+    let path = configured_path("VIGILMON_TEST_ARTIFACTS", "tests/deploy").join(name);
     let shown = path.display();
     assert!(path.exists(), "{shown} is missing; run `tests/run deploy`");
     path
@@ -65,29 +65,29 @@ pub fn artifact(name: &str) -> PathBuf {
 #[must_use]
 pub fn python(name: &str) -> PathBuf {
     deny_in_quick_test("Python");
-    there(python_directory().join(name))
+    existing(python_directory().join(name))
 }
 
 /// The directory of those programs, which need not exist.
 pub(crate) fn python_directory() -> PathBuf {
-    place("VIGILMON_TEST_PYTHON", "tests/python").join("bin")
+    configured_path("VIGILMON_TEST_PYTHON", "tests/python").join("bin")
 }
 
 /// A file of the Python environment's packages, by its path below `site-packages`.
 #[must_use]
 pub fn python_file(path: &str) -> PathBuf {
-    let libraries = there(place("VIGILMON_TEST_PYTHON", "tests/python").join("lib"));
+    let libraries = existing(configured_path("VIGILMON_TEST_PYTHON", "tests/python").join("lib"));
     let versions = std::fs::read_dir(libraries).expect("the folder can be read");
     let mut versions = versions.map(|version| version.expect("the folder can be read").path());
     let version = versions.next().expect("an environment has one Python");
-    there(version.join("site-packages").join(path))
+    existing(version.join("site-packages").join(path))
 }
 
 /// The directory with the npm packages, and with a link `node` to the Node.js that runs them.
 #[must_use]
 pub fn node_packages() -> PathBuf {
     deny_in_quick_test("Node.js");
-    there(place("VIGILMON_TEST_NODE", "tests/node"))
+    existing(configured_path("VIGILMON_TEST_NODE", "tests/node"))
 }
 
 /// The `tests` directory.
@@ -97,7 +97,7 @@ pub fn tests() -> &'static Path {
 }
 
 /// The path in a variable, or otherwise a path in the target directory.
-fn place(variable: &str, default: &str) -> PathBuf {
+fn configured_path(variable: &str, default: &str) -> PathBuf {
     if let Some(path) = std::env::var_os(variable) {
         return path.into();
     }
@@ -113,7 +113,7 @@ fn place(variable: &str, default: &str) -> PathBuf {
     target.join(default)
 }
 
-fn there(path: PathBuf) -> PathBuf {
+fn existing(path: PathBuf) -> PathBuf {
     assert!(
         path.exists(),
         "{} is missing; run `tests/run tools`, and start the tests with `tests/run`",

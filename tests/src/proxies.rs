@@ -14,12 +14,12 @@ pub const USER: &str = "ann";
 /// That user's password.
 pub const PASSWORD: &str = "hunter2";
 
-const START_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A running proxy.
 pub struct Proxy {
     _server: Process,
-    folder: TempDir,
+    directory: TempDir,
     scheme: &'static str,
     requires_login: bool,
     /// Its `host:port`.
@@ -58,19 +58,20 @@ impl Proxy {
         requires_login: bool,
         plan: impl FnOnce(u16, &TempDir) -> Plan,
     ) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
+        let directory =
+            TempDir::with_prefix("vigilmon-proxy-").expect("a directory can be created");
         let port = ports::free();
         let mut server = plan(port, &directory)
             .folder(directory.path())
             .start(&directory.path().join("log"));
         let address = format!("127.0.0.1:{port}");
-        wait::until_true("the proxy listens", START_WITHIN, || {
+        wait::until_true("the proxy listens", START_TIMEOUT, || {
             server.must_run();
             TcpStream::connect(&address).is_ok()
         });
         Self {
             _server: server,
-            folder: directory,
+            directory,
             scheme,
             requires_login,
             address,
@@ -95,6 +96,6 @@ impl Proxy {
     /// The request log of Tinyproxy.
     #[must_use]
     pub fn requests(&self) -> String {
-        fs::read_to_string(self.folder.path().join("requests")).unwrap_or_default()
+        fs::read_to_string(self.directory.path().join("requests")).unwrap_or_default()
     }
 }

@@ -91,15 +91,15 @@ impl Delivery {
 }
 
 #[derive(Default)]
-struct Desk {
-    manners: HashMap<String, Manner>,
+struct ReceiverState {
+    behaviors: HashMap<String, Manner>,
     deliveries: Vec<Delivery>,
-    forged: Vec<String>,
+    signature_errors: Vec<String>,
 }
 
 /// A receiver with one inbox per URL path. It stops when it is dropped.
 pub struct Receiver {
-    served: Served<Desk>,
+    served: Served<ReceiverState>,
 }
 
 impl Receiver {
@@ -121,7 +121,7 @@ impl Receiver {
     /// Sets how an inbox responds.
     pub fn behave(&self, inbox: &str, behavior: Manner) {
         let mut state = self.served.lock();
-        state.manners.insert(inbox.to_owned(), behavior);
+        state.behaviors.insert(inbox.to_owned(), behavior);
     }
 
     /// All requests to an inbox so far. Panics if any request had an invalid signature.
@@ -130,11 +130,12 @@ impl Receiver {
     pub fn attempts(&self, inbox: &str) -> Vec<Delivery> {
         let state = self.served.lock();
         assert!(
-            state.forged.is_empty(),
+            state.signature_errors.is_empty(),
             "signatures do not verify: {:?}",
-            state.forged
+            state.signature_errors
         );
-        state.deliveries
+        state
+            .deliveries
             .iter()
             .filter(|delivery| delivery.inbox == inbox)
             .cloned()
@@ -178,14 +179,14 @@ impl Receiver {
 }
 
 async fn receive(
-    State(state): State<Shared<Desk>>,
+    State(state): State<Shared<ReceiverState>>,
     Path(inbox): Path<String>,
     headers: HeaderMap,
     raw: Bytes,
 ) -> Response {
     let behavior = {
         let mut state = state.lock();
-        let behavior = state.manners.get(&inbox).cloned().unwrap_or_default();
+        let behavior = state.behaviors.get(&inbox).cloned().unwrap_or_default();
         let verifier = standardwebhooks::Webhook::new(SECRET).expect("the secret is one");
         let id = headers
             .get("webhook-id")
@@ -193,7 +194,9 @@ async fn receive(
             .unwrap_or_default();
         let body = serde_json::from_slice(&raw).unwrap_or(Value::Null);
         if let Err(error) = verifier.verify(&raw, &headers) {
-            state.forged.push(format!("{inbox} {id}: {error}"));
+            state
+                .signature_errors
+                .push(format!("{inbox} {id}: {error}"));
         }
         state.deliveries.push(Delivery {
             at: Instant::now(),
@@ -231,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_signed_is_noticed() {
+    fn an_unsigned_request_is_detected() {
         let receiver = Receiver::start();
         let _ = crate::background::get(&receiver.url("ops"));
         let asked = std::panic::catch_unwind(|| receiver.attempts("ops").len());

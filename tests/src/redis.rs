@@ -8,13 +8,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(20);
-const STOP_WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A server on its own port, without persistence.
 pub struct Redis {
     server: Option<Process>,
-    folder: TempDir,
+    directory: TempDir,
     port: u16,
     settings: String,
 }
@@ -30,7 +30,7 @@ impl Redis {
     pub fn start_with(settings: &str) -> Self {
         let directory = TempDir::with_prefix("vigilmon-redis-").expect("a folder can be made");
         let mut redis = Self {
-            folder: directory,
+            directory,
             port: ports::free(),
             server: None,
             settings: settings.to_owned(),
@@ -41,7 +41,7 @@ impl Redis {
 
     /// Starts the server on the same port, and waits until it accepts connections.
     pub fn start_again(&mut self) {
-        let file = self.folder.path().join("redis.conf");
+        let file = self.directory.path().join("redis.conf");
         std::fs::write(&file, &self.settings).expect("the directory is writable");
         let server = Plan::system("redis-server")
             .args([file])
@@ -55,10 +55,10 @@ impl Redis {
                 "--port",
             ])
             .args([self.port.to_string()])
-            .args(["--dir".as_ref(), self.folder.path()])
-            .start(&self.folder.path().join("log"));
+            .args(["--dir".as_ref(), self.directory.path()])
+            .start(&self.directory.path().join("log"));
         let server = self.server.insert(server);
-        wait::until_true("Redis answers", START_WITHIN, || {
+        wait::until_true("Redis answers", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(("127.0.0.1", self.port)).is_ok()
         });
@@ -68,7 +68,7 @@ impl Redis {
     pub fn stop(&mut self) {
         let mut server = self.server.take().expect("it runs");
         server.signal(Signal::TERM);
-        server.wait(STOP_WITHIN);
+        server.wait(STOP_TIMEOUT);
     }
 
     #[must_use]

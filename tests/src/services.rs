@@ -34,10 +34,10 @@ pub const GROUP: i64 = -42;
 pub const SUPERGROUP: i64 = -1_001_557_912_345;
 
 /// The accepted payloads, each with its service.
-type Taken = Vec<(&'static str, Value)>;
+type Accepted = Vec<(&'static str, Value)>;
 
 /// The mock server, which stops when it is dropped.
-pub struct Services(Served<Taken>);
+pub struct Services(Served<Accepted>);
 
 impl Services {
     #[must_use]
@@ -65,7 +65,7 @@ impl Services {
 }
 
 async fn receive(
-    State(accepted): State<Shared<Taken>>,
+    State(accepted): State<Shared<Accepted>>,
     uri: Uri,
     Json(body): Json<Value>,
 ) -> (StatusCode, Json<Value>) {

@@ -66,15 +66,15 @@ impl Post {
 }
 
 #[derive(Default)]
-struct Desk {
+struct MockState {
     posts: Vec<Post>,
     /// Queued error responses: the status, the body and `Retry-After` in seconds.
-    refusals: Vec<(u16, &'static str, Option<u64>)>,
+    rejections: Vec<(u16, &'static str, Option<u64>)>,
 }
 
 /// The mock server, which stops when it is dropped.
 pub struct Slack {
-    served: Served<Desk>,
+    served: Served<MockState>,
 }
 
 impl Slack {
@@ -102,7 +102,7 @@ impl Slack {
     /// Rejects the next request with this response. `retry_after` is in seconds.
     pub fn refuse(&self, status: u16, reply: &'static str, retry_after: Option<u64>) {
         let mut state = self.served.lock();
-        state.refusals.push((status, reply, retry_after));
+        state.rejections.push((status, reply, retry_after));
     }
 
     /// Every request so far.
@@ -123,16 +123,16 @@ impl Slack {
 }
 
 async fn receive(
-    State(state): State<Shared<Desk>>,
+    State(state): State<Shared<MockState>>,
     Path(path): Path<String>,
     headers: HeaderMap,
     raw: Bytes,
 ) -> Response {
     let body = serde_json::from_slice(&raw).unwrap_or(Value::Null);
     let mut state = state.lock();
-    let (status, reply, retry_after) = match state.refusals.is_empty() {
-        false => state.refusals.remove(0),
-        true => match judge(&path, &headers, &body) {
+    let (status, reply, retry_after) = match state.rejections.is_empty() {
+        false => state.rejections.remove(0),
+        true => match validate(&path, &headers, &body) {
             Ok(()) => (200, "ok", None),
             Err((status, reply)) => (status, reply, None),
         },
@@ -153,7 +153,7 @@ async fn receive(
 }
 
 /// Validates a payload as Slack would.
-fn judge(path: &str, headers: &HeaderMap, body: &Value) -> Result<(), (u16, &'static str)> {
+fn validate(path: &str, headers: &HeaderMap, body: &Value) -> Result<(), (u16, &'static str)> {
     if format!("/{path}") != HOOK {
         return Err((404, "no_service"));
     }
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_slack_refuses_is_refused() {
+    fn invalid_payloads_are_rejected_as_by_slack() {
         let blocks = |blocks: Vec<Value>| word(json!({ "text": "x", "blocks": blocks }));
         assert_eq!(word(json!({ "text": "x" })), Ok(()));
         assert_eq!(word(json!({})), Err((400, "no_text")));

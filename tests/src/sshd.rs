@@ -8,13 +8,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process, unprivileged_account};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An unprivileged server on loopback that accepts no login.
 pub struct Sshd {
     // Dropped in this order: the server before its directory.
     server: Process,
-    _folder: TempDir,
+    _directory: TempDir,
     port: u16,
 }
 
@@ -31,7 +31,7 @@ impl Sshd {
             .args([&key])
             .account(account)
             .start(&log);
-        assert!(keygen.wait(START_WITHIN).success(), "{}", keygen.log());
+        assert!(keygen.wait(START_TIMEOUT).success(), "{}", keygen.log());
         let port = ports::free();
         let mut server = Plan::system("sshd")
             .args([
@@ -49,13 +49,13 @@ impl Sshd {
             .args(["-h".as_ref(), key.as_path()])
             .account(account)
             .start(&log);
-        wait::until_true("sshd listens", START_WITHIN, || {
+        wait::until_true("sshd listens", START_TIMEOUT, || {
             server.must_run();
             server.log().contains("Server listening")
         });
         Self {
             server,
-            _folder: directory,
+            _directory: directory,
             port,
         }
     }

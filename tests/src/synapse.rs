@@ -11,7 +11,7 @@ use crate::{background, ports, programs, wait};
 
 /// The number of events that a user can send before the rate limit applies, in effect permanently.
 pub const EVENT_LIMIT: usize = 12;
-const START_WITHIN: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A homeserver with open registration. It stops when dropped.
 pub struct Synapse {
@@ -64,7 +64,7 @@ impl Synapse {
     /// Waits until it responds to requests.
     pub fn wait_until_ready(&mut self) {
         let url = format!("{}/_matrix/client/versions", self.url());
-        wait::until_true("Synapse responds", START_WITHIN, || {
+        wait::until_true("Synapse responds", START_TIMEOUT, || {
             self.process.must_run();
             background::get(&url).is_some_and(|response| response.status == 200)
         });

@@ -80,20 +80,20 @@ pub struct RateLimit {
     pub at_once: f64,
 }
 
-struct Limited {
+struct TokenBucket {
     limit: RateLimit,
-    left: f64,
+    tokens: f64,
     at: Instant,
 }
 
-impl Limited {
-    fn takes(&mut self, now: Instant) -> bool {
+impl TokenBucket {
+    fn try_acquire(&mut self, now: Instant) -> bool {
         let refilled = (now - self.at).as_secs_f64() * self.limit.each_second;
-        self.left = (self.left + refilled).min(self.limit.at_once);
+        self.tokens = (self.tokens + refilled).min(self.limit.at_once);
         self.at = now;
-        let is_allowed = self.left >= 1.0;
+        let is_allowed = self.tokens >= 1.0;
         if is_allowed {
-            self.left -= 1.0;
+            self.tokens -= 1.0;
         }
         is_allowed
     }
@@ -101,7 +101,7 @@ impl Limited {
 
 #[derive(Default)]
 struct Site {
-    limited: Option<Limited>,
+    rate_limiter: Option<TokenBucket>,
     everywhere: Option<Behaviour>,
     regions: HashMap<String, Behaviour>,
     once: HashMap<String, Behaviour>,
@@ -123,7 +123,7 @@ impl Target {
     /// Starts a healthy site on a local address.
     #[must_use]
     pub fn start_at(ip: Ipv4Addr) -> Self {
-        let router = axum::Router::new().fallback(answer);
+        let router = axum::Router::new().fallback(respond);
         Self {
             served: Served::start_at(ip, router),
         }
@@ -136,9 +136,9 @@ impl Target {
 
     /// Sets the rate limit.
     pub fn limit(&self, limit: RateLimit) {
-        self.served.lock().limited = Some(Limited {
+        self.served.lock().rate_limiter = Some(TokenBucket {
             limit,
-            left: limit.at_once,
+            tokens: limit.at_once,
             at: Instant::now(),
         });
     }
@@ -191,7 +191,7 @@ impl Target {
     }
 }
 
-async fn answer(State(site): State<Shared<Site>>, request: Request) -> Response {
+async fn respond(State(site): State<Shared<Site>>, request: Request) -> Response {
     let region = region(request.headers());
     let behaviour = {
         let mut site = site.lock();
@@ -200,9 +200,9 @@ async fn answer(State(site): State<Shared<Site>>, request: Request) -> Response 
         let behaviour = once.or_else(|| usual.cloned());
         let now = Instant::now();
         let is_allowed = site
-            .limited
+            .rate_limiter
             .as_mut()
-            .is_none_or(|bucket| bucket.takes(now));
+            .is_none_or(|bucket| bucket.try_acquire(now));
         let behaviour = match is_allowed {
             true => behaviour.unwrap_or_else(Behaviour::well),
             false => Behaviour::status(429),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_site_answers_each_region_as_the_test_says() {
+    fn responses_are_configurable_per_region() {
         let target = Target::start();
         target.behave_in("us-east", Behaviour::status(503));
         let answer = crate::background::get(&target.url()).unwrap();

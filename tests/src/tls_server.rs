@@ -8,13 +8,13 @@ use tempfile::TempDir;
 use crate::process::{Plan, Process};
 use crate::{ports, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A TLS server without HTTP.
 pub struct TlsServer {
     server: Process,
     port: u16,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl TlsServer {
@@ -31,9 +31,9 @@ impl TlsServer {
         let mut tls = Self {
             server,
             port,
-            _folder: directory,
+            _directory: directory,
         };
-        wait::until_true("openssl listens", START_WITHIN, || {
+        wait::until_true("openssl listens", START_TIMEOUT, || {
             tls.server.must_run();
             tls.server.log().contains("ACCEPT")
         });

@@ -16,8 +16,8 @@ use crate::{background, ports, wait};
 /// The default regions of `up`.
 pub const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
-const START_WITHIN: Duration = Duration::from_secs(60);
-const STOP_WITHIN: Duration = Duration::from_secs(15);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Startup options.
 #[derive(Clone)]
@@ -201,7 +201,7 @@ impl Up {
     pub fn wait_until_ready(&mut self) {
         let url = format!("http://127.0.0.1:{}/health/ready", self.http);
         let process = &mut self.process;
-        wait::until_true("the coordinator is ready", START_WITHIN, || {
+        wait::until_true("the coordinator is ready", START_TIMEOUT, || {
             process.must_run();
             background::get(&url).is_some_and(|response| response.status == 200)
         });
@@ -215,7 +215,7 @@ impl Up {
     #[track_caller]
     pub fn stop(&mut self) {
         self.process.signal(Signal::TERM);
-        let status = self.process.wait(STOP_WITHIN);
+        let status = self.process.wait(STOP_TIMEOUT);
         assert!(status.success(), "it ends with {status}");
     }
 

@@ -2,24 +2,30 @@
 
 use std::time::{Duration, Instant};
 
-const PACE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// For conditions that start a process.
-const SLOW_PACE: Duration = Duration::from_millis(200);
+const SLOW_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Waits until the probe returns a value. Panics with `description` on timeout.
 #[track_caller]
 pub fn until<T>(description: &str, timeout: Duration, probe: impl FnMut() -> Option<T>) -> T {
-    at_pace(PACE, description, timeout, probe)
+    poll(POLL_INTERVAL, description, timeout, probe)
 }
 
 /// Like [`until_true`], but polls less often, for a condition that starts a process.
 #[track_caller]
-pub fn until_a_command_says(description: &str, timeout: Duration, mut condition: impl FnMut() -> bool) {
-    at_pace(SLOW_PACE, description, timeout, || condition().then_some(()));
+pub fn until_a_command_says(
+    description: &str,
+    timeout: Duration,
+    mut condition: impl FnMut() -> bool,
+) {
+    poll(SLOW_POLL_INTERVAL, description, timeout, || {
+        condition().then_some(())
+    });
 }
 
 #[track_caller]
-fn at_pace<T>(
+fn poll<T>(
     interval: Duration,
     description: &str,
     timeout: Duration,
@@ -30,7 +36,10 @@ fn at_pace<T>(
         if let Some(value) = probe() {
             return value;
         }
-        assert!(start.elapsed() < timeout, "not within {timeout:?}: {description}");
+        assert!(
+            start.elapsed() < timeout,
+            "not within {timeout:?}: {description}"
+        );
         std::thread::sleep(interval);
     }
 }

@@ -9,12 +9,12 @@ use crate::authority::Authority;
 use crate::process::{Plan, Process};
 use crate::{ports, programs, wait};
 
-const START_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running server. `apps/websocket/server.py` defines its paths.
 pub struct WebSocketServer {
     server: Process,
-    folder: TempDir,
+    directory: TempDir,
     port: u16,
     tls_port: u16,
 }
@@ -34,13 +34,13 @@ impl WebSocketServer {
             .args(authority.issue(directory.path(), |_| {}))
             .args(token_check_url)
             .start(&directory.path().join("log"));
-        wait::until_true("the WebSocket server listens", START_WITHIN, || {
+        wait::until_true("the WebSocket server listens", START_TIMEOUT, || {
             server.must_run();
             server.log().contains("listening")
         });
         Self {
             server,
-            folder: directory,
+            directory,
             port,
             tls_port,
         }
@@ -61,7 +61,7 @@ impl WebSocketServer {
     /// The path of the CA certificate that issued the server's certificate.
     #[must_use]
     pub fn ca_file(&self) -> String {
-        self.folder.path().join("ca.pem").display().to_string()
+        self.directory.path().join("ca.pem").display().to_string()
     }
 
     /// Its output, with a line `closed PATH CODE` for each connection.

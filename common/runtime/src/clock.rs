@@ -52,7 +52,7 @@ impl Clock for SystemClock {
 
 /// A larger drift between the wall and monotonic clocks since the last reading counts as a clock
 /// step.
-const STEP: Duration = Duration::from_secs(1);
+const STEP_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// Detects wall clock steps by comparison with the monotonic clock.
 pub struct ClockSteps {
@@ -78,7 +78,7 @@ impl ClockSteps {
         let (wall, monotonic) = (self.clock.now(), self.clock.monotonic());
         let expected = self.wall + monotonic.saturating_sub(self.monotonic);
         let by_millis = wall.as_millis().saturating_sub(expected.as_millis());
-        let is_step = u128::from(by_millis.unsigned_abs()) > STEP.as_millis();
+        let is_step = u128::from(by_millis.unsigned_abs()) > STEP_THRESHOLD.as_millis();
         (self.wall, self.monotonic) = (wall, monotonic);
         (wall, is_step.then_some(by_millis))
     }

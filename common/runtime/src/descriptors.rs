@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_is_what_is_said() {
+    fn raise_returns_the_effective_limit() {
         let said = raise();
         let limit = getrlimit(Resource::Nofile);
         assert_eq!(limit.current.unwrap_or(DESCRIPTORS_MAX), said);

@@ -6,17 +6,17 @@
 
 use std::sync::OnceLock;
 
-static REACHED: OnceLock<fn(&str)> = OnceLock::new();
+static HOOK: OnceLock<fn(&str)> = OnceLock::new();
 
 /// Sets the hook that [`point`] calls with its name. Only the first call has an effect.
 pub fn install(hook: fn(&str)) {
-    let _ = REACHED.set(hook);
+    let _ = HOOK.set(hook);
 }
 
 /// Calls the installed hook, if any.
 #[inline]
 pub fn point(name: &str) {
-    if let Some(reached) = REACHED.get() {
+    if let Some(reached) = HOOK.get() {
         reached(name);
     }
 }

@@ -22,7 +22,9 @@ const TEMPORARY_SUFFIX: &str = ".tmp";
 pub fn text(path: &Path, max_bytes: u64) -> Result<String> {
     let mut bytes = Vec::new();
     // Limit the read itself, because a pipe has no known length.
-    File::open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
+    File::open(path)?
+        .take(max_bytes + 1)
+        .read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
         return Err(Error::other(format!(
             "the file is larger than {max_bytes} bytes"
@@ -142,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_read_however_it_was_saved_and_what_is_wrong_does_not_show_it() {
+    fn values_are_read_in_any_encoding_and_errors_do_not_leak_them() {
         let folder = std::env::temp_dir().join(format!("vigilmon-files-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let path = folder.join("token");

@@ -47,12 +47,12 @@ pub fn token(prefix: &str) -> String {
 /// copy, such as URLs.
 #[must_use]
 pub fn alphanumeric<const N: usize>() -> String {
-    const SIGNS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     let mut out = String::with_capacity(N);
     while out.len() < N {
         // Reject bytes from 248 (4 × 62) up to avoid modulo bias.
         let unbiased = bytes::<32>().into_iter().filter(|byte| *byte < 248);
-        let chars = unbiased.map(|byte| char::from(SIGNS[usize::from(byte % 62)]));
+        let chars = unbiased.map(|byte| char::from(ALPHABET[usize::from(byte % 62)]));
         out.extend(chars.take(N - out.len()));
     }
     out
@@ -69,14 +69,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_tokens_are_never_alike() {
+    fn tokens_are_unique() {
         let one = token("vtk_");
         assert_eq!(one.len(), 4 + 64);
         assert_ne!(one, token("vtk_"));
     }
 
     #[test]
-    fn a_short_text_is_letters_and_digits_of_every_kind() {
+    fn alphanumeric_uses_the_whole_alphabet() {
         let long = alphanumeric::<2000>();
         assert_eq!(long.len(), 2000);
         let kinds: std::collections::BTreeSet<char> = long.chars().collect();

@@ -16,20 +16,20 @@ use crate::supervisor::{Policy, Supervisor};
 
 /// Reports that the service is ready.
 pub fn ready() {
-    tell(&[NotifyState::Ready]);
+    notify(&[NotifyState::Ready]);
 }
 
 /// Reports that settings are being reloaded. Call [`ready`] afterwards.
 pub fn reloading() {
     match NotifyState::monotonic_usec_now() {
-        Ok(now) => tell(&[NotifyState::Reloading, now]),
-        Err(_) => tell(&[NotifyState::Reloading]),
+        Ok(now) => notify(&[NotifyState::Reloading, now]),
+        Err(_) => notify(&[NotifyState::Reloading]),
     }
 }
 
 /// Reports that a graceful shutdown has begun.
 pub fn stopping() {
-    tell(&[NotifyState::Stopping]);
+    notify(&[NotifyState::Stopping]);
 }
 
 /// Sends keepalives while `alive` returns true, if the watchdog is enabled.
@@ -39,13 +39,13 @@ where
     F: Future<Output = bool> + Send + 'static,
 {
     if let Some(timeout) = sd_notify::watchdog_enabled() {
-        let send_keepalive = || tell(&[NotifyState::Watchdog]);
-        let watchdog = give_signs(timeout / 2, alive, send_keepalive);
+        let send_keepalive = || notify(&[NotifyState::Watchdog]);
+        let watchdog = run_watchdog(timeout / 2, alive, send_keepalive);
         tasks.spawn("watchdog", Policy::BestEffort, watchdog);
     }
 }
 
-async fn give_signs<A, F>(interval: Duration, alive: A, sign: impl Fn()) -> anyhow::Result<()>
+async fn run_watchdog<A, F>(interval: Duration, alive: A, sign: impl Fn()) -> anyhow::Result<()>
 where
     A: Fn() -> F,
     F: Future<Output = bool>,
@@ -63,7 +63,7 @@ where
     }
 }
 
-fn tell(states: &[NotifyState<'_>]) {
+fn notify(states: &[NotifyState<'_>]) {
     if let Some(socket) = crate::environment::var_os("NOTIFY_SOCKET")
         && let Err(error) = send(&socket, states)
     {
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn signs_of_life_end_when_the_work_does_not_answer_and_come_back_with_it() {
+    async fn watchdog_keepalives_pause_while_the_health_check_fails() {
         let (stuck, watchdog) = (
             Arc::new(AtomicBool::new(false)),
             Arc::new(AtomicUsize::new(0)),
@@ -120,7 +120,7 @@ mod tests {
         tasks.spawn(
             "watchdog",
             Policy::BestEffort,
-            give_signs(interval, alive, send_keepalive),
+            run_watchdog(interval, alive, send_keepalive),
         );
         let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
 
@@ -128,7 +128,11 @@ mod tests {
         assert_eq!(watchdog.load(Ordering::Relaxed), 5);
         stuck.store(true, Ordering::Relaxed);
         pass(60).await;
-        assert_eq!(watchdog.load(Ordering::Relaxed), 5, "none while it is stuck");
+        assert_eq!(
+            watchdog.load(Ordering::Relaxed),
+            5,
+            "none while it is stuck"
+        );
         stuck.store(false, Ordering::Relaxed);
         pass(20).await;
         assert!(watchdog.load(Ordering::Relaxed) > 6);

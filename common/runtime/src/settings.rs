@@ -37,7 +37,11 @@ impl<T> Given<T> {
 }
 
 /// The flag's values if there are any, otherwise the file's.
-pub fn all_over(flag: &str, flag_values: &[String], file: Vec<Given<String>>) -> Vec<Given<String>> {
+pub fn all_over(
+    flag: &str,
+    flag_values: &[String],
+    file: Vec<Given<String>>,
+) -> Vec<Given<String>> {
     match flag_values {
         [] => file,
         flag_values => flag_values
@@ -90,7 +94,7 @@ struct Entry {
 enum Value {
     Text(String),
     Number(i64),
-    Truth(bool),
+    Bool(bool),
     List(Vec<Entry>),
     /// A type that no setting accepts: a date, a float, or a table inside a list.
     Other(&'static str),
@@ -138,7 +142,7 @@ impl Settings {
                 .problems
                 .add(field, error.message(), remedy.unwrap_or_default());
         }
-        settings.take_apart("", table.get_ref(), &lines);
+        settings.flatten_table("", table.get_ref(), &lines);
         settings
     }
 
@@ -168,7 +172,7 @@ impl Settings {
         key: &str,
     ) -> Option<Given<String>> {
         let file_value = self.text(key);
-        over(flag, flag_value, file_value)
+        flag_or_file(flag, flag_value, file_value)
     }
 
     /// Reads a path that `flag` overrides.
@@ -179,7 +183,7 @@ impl Settings {
         key: &str,
     ) -> Option<Given<PathBuf>> {
         let file_value = self.path(key);
-        over(flag, flag_value, file_value)
+        flag_or_file(flag, flag_value, file_value)
     }
 
     /// Reads an integer and returns it as a string, like a flag's value.
@@ -195,7 +199,7 @@ impl Settings {
     /// Reads a boolean.
     pub fn truth(&mut self, key: &str) -> Option<Given<bool>> {
         self.take(key, "true or false", |value| match value {
-            Value::Truth(boolean) => Some(boolean),
+            Value::Bool(boolean) => Some(boolean),
             Value::Text(text) => scalar::truth(&text).ok(),
             _ => None,
         })
@@ -257,7 +261,8 @@ impl Settings {
                 unknown.insert(*line, (key.clone(), remedy));
             }
         }
-        let unknown_sections: Vec<String> = unknown.values().map(|(key, _)| format!("{key}.")).collect();
+        let unknown_sections: Vec<String> =
+            unknown.values().map(|(key, _)| format!("{key}.")).collect();
         for (key, entry) in &self.values {
             if unknown_sections
                 .iter()
@@ -268,7 +273,7 @@ impl Settings {
             let remedy = if is_section(key) {
                 format!("this is a section: add a [{key}] header and put its keys below it")
             } else {
-                self.like(key)
+                self.valid_keys_hint(key)
             };
             unknown.insert(entry.line, (key.clone(), remedy));
         }
@@ -280,7 +285,7 @@ impl Settings {
     }
 
     /// A hint that lists the valid keys in the section of `key`.
-    fn like(&self, key: &str) -> String {
+    fn valid_keys_hint(&self, key: &str) -> String {
         let section = key.rsplit_once('.').map_or("", |(section, _)| section);
         let siblings = self.known.iter().filter_map(|known| {
             let name = match section {
@@ -308,7 +313,7 @@ impl Settings {
         }
         let Entry { line, value } = self.values.remove(key)?;
         let place = self.place(line, key);
-        let type_name = value.sort();
+        let type_name = value.type_name();
         let value = read(value);
         if value.is_none() {
             let message = format!("found {type_name}");
@@ -322,7 +327,7 @@ impl Settings {
         format!("{}:{line}: {key}", self.path.display())
     }
 
-    fn take_apart(&mut self, prefix: &str, table: &DeTable<'_>, lines: &Lines<'_>) {
+    fn flatten_table(&mut self, prefix: &str, table: &DeTable<'_>, lines: &Lines<'_>) {
         for (name, value) in table {
             let key = match prefix {
                 "" => name.get_ref().to_string(),
@@ -333,7 +338,7 @@ impl Settings {
             match value.get_ref() {
                 DeValue::Table(table) => {
                     self.sections.insert(key.clone(), line);
-                    self.take_apart(&key, table, lines);
+                    self.flatten_table(&key, table, lines);
                 }
                 DeValue::Array(list)
                     if !list.is_empty() && list.iter().all(|v| v.get_ref().is_table()) =>
@@ -342,7 +347,7 @@ impl Settings {
                         let key = format!("{key}[{i}]");
                         self.sections.insert(key.clone(), lines.of(item.span()));
                         if let Some(table) = item.get_ref().as_table() {
-                            self.take_apart(&key, table, lines);
+                            self.flatten_table(&key, table, lines);
                         }
                     }
                 }
@@ -359,7 +364,7 @@ impl Value {
     fn of(value: &DeValue<'_>, lines: &Lines<'_>) -> Self {
         match value {
             DeValue::String(text) => Self::Text(text.to_string()),
-            DeValue::Boolean(boolean) => Self::Truth(*boolean),
+            DeValue::Boolean(boolean) => Self::Bool(*boolean),
             DeValue::Integer(number) => {
                 let parsed = i64::from_str_radix(number.as_str(), number.radix());
                 parsed.map_or(Self::Other("an integer that is out of range"), Self::Number)
@@ -378,18 +383,22 @@ impl Value {
         }
     }
 
-    const fn sort(&self) -> &'static str {
+    const fn type_name(&self) -> &'static str {
         match self {
             Self::Text(_) => "a string",
             Self::Number(_) => "an integer",
-            Self::Truth(_) => "a boolean",
+            Self::Bool(_) => "a boolean",
             Self::List(_) => "a list",
             Self::Other(type_name) => type_name,
         }
     }
 }
 
-fn over<T: Clone>(flag: &str, flag_value: &Option<T>, file_value: Option<Given<T>>) -> Option<Given<T>> {
+fn flag_or_file<T: Clone>(
+    flag: &str,
+    flag_value: &Option<T>,
+    file_value: Option<Given<T>>,
+) -> Option<Given<T>> {
     match flag_value {
         Some(value) => Some(Given::flag(flag, value.clone())),
         None => file_value,

@@ -7,7 +7,7 @@ use vigilmon_common::redact::mask_tokens;
 
 /// Libraries that are verbose at `info`, or that can log secrets below it: h2 quotes the URL of a
 /// malformed request, and tungstenite quotes messages. A filter that names them overrides this.
-const QUIET: &str = "fjall=warn,lsm_tree=warn,sled=warn,h2=info,tungstenite=info";
+const LIBRARY_FILTER: &str = "fjall=warn,lsm_tree=warn,sled=warn,h2=info,tungstenite=info";
 
 /// The log output format.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -26,18 +26,15 @@ pub enum InvalidLogging {
     #[error(
         "invalid log filter `{filter}`: {error}; use a level or comma-separated target=level pairs"
     )]
-    Filter {
-        filter: String,
-        error: String,
-    },
+    Filter { filter: String, error: String },
 }
 
 /// A handle for changing the log filter at run time.
 pub struct Logs {
-    change: Option<Change>,
+    change: Option<ReloadFilter>,
 }
 
-type Change = Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>;
+type ReloadFilter = Box<dyn Fn(EnvFilter) -> Result<(), reload::Error> + Send + Sync>;
 
 impl Logs {
     /// Replaces the filter.
@@ -75,7 +72,7 @@ pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
         .with_writer(|| MaskedStderr)
         .with_ansi(io::stderr().is_terminal());
     // `try_init` fails if a subscriber is already installed.
-    let (set, change): (_, Change) = match format {
+    let (set, change): (_, ReloadFilter) = match format {
         Format::Text => {
             let builder = builder.with_target(false).with_filter_reloading();
             let handle = builder.reload_handle();
@@ -115,7 +112,8 @@ impl Write for MaskedStderr {
 }
 
 fn parse(filter: &str) -> Result<EnvFilter, InvalidLogging> {
-    EnvFilter::try_new(format!("{QUIET},{filter}")).map_err(|error| invalid(filter, &error))
+    EnvFilter::try_new(format!("{LIBRARY_FILTER},{filter}"))
+        .map_err(|error| invalid(filter, &error))
 }
 
 fn invalid(filter: &str, error: &dyn std::error::Error) -> InvalidLogging {

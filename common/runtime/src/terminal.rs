@@ -6,13 +6,13 @@ use std::process::ExitCode;
 use vigilmon_common::redact::{contains_token, mask_tokens};
 
 /// The exit code for invalid arguments or settings.
-const MISUSED: u8 = 2;
+const EXIT_USAGE: u8 = 2;
 
 /// Prints a usage or configuration error, and returns its exit code.
 #[must_use]
 pub fn misused(text: &str) -> ExitCode {
     complain(text);
-    ExitCode::from(MISUSED)
+    ExitCode::from(EXIT_USAGE)
 }
 
 /// Prints to stderr, with tokens masked.

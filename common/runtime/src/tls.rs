@@ -27,7 +27,7 @@ pub const PLAIN_REMEDY: &str =
 #[must_use]
 pub fn refused_name(error: &(dyn Error + 'static)) -> Option<String> {
     use rustls::CertificateError::{NotValidForName, NotValidForNameContext};
-    match of_tls(error)? {
+    match find_tls_error(error)? {
         rustls::Error::InvalidCertificate(NotValidForNameContext { expected, .. }) => {
             Some(expected.to_str().into_owned())
         }
@@ -41,7 +41,10 @@ pub fn refused_name(error: &(dyn Error + 'static)) -> Option<String> {
 /// Whether a connection failed because the peer does not use TLS.
 #[must_use]
 pub fn is_plain(error: &(dyn Error + 'static)) -> bool {
-    matches!(of_tls(error), Some(rustls::Error::InvalidMessage(_)))
+    matches!(
+        find_tls_error(error),
+        Some(rustls::Error::InvalidMessage(_))
+    )
 }
 
 /// Whether a connection failed because no trusted CA signed the server's certificate.
@@ -49,7 +52,7 @@ pub fn is_plain(error: &(dyn Error + 'static)) -> bool {
 pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
     use rustls::CertificateError::{BadSignature, UnknownIssuer};
     matches!(
-        of_tls(error),
+        find_tls_error(error),
         Some(rustls::Error::InvalidCertificate(
             UnknownIssuer | BadSignature
         ))
@@ -57,7 +60,7 @@ pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Finds the TLS error among the causes of `error`.
-fn of_tls<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+fn find_tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {
         // `io::Error::source` skips the error that it wraps.

@@ -64,7 +64,7 @@ fn every_other_address_is_denied_by_default() {
 }
 
 #[test]
-fn an_address_inside_another_form_is_judged_by_itself() {
+fn an_embedded_ipv4_address_determines_the_class() {
     for hidden in [
         "::ffff:127.0.0.1",
         "::127.0.0.1",
@@ -86,7 +86,7 @@ fn an_address_inside_another_form_is_judged_by_itself() {
 }
 
 #[test]
-fn a_wide_range_opens_neither_metadata_nor_link_local() {
+fn a_wide_range_allows_neither_metadata_nor_link_local() {
     let wide = policy(&["0.0.0.0/0", "::/0"]);
     assert_eq!(wide.check(ip("10.0.0.1")), Ok(()));
     assert_eq!(wide.check(ip("::1")), Ok(()));
@@ -106,7 +106,7 @@ fn a_wide_range_opens_neither_metadata_nor_link_local() {
 }
 
 #[test]
-fn no_allowed_network_opens_the_public_only_policy() {
+fn the_public_only_policy_ignores_allowed_networks() {
     let everything = || policy(&["0.0.0.0/0", "::/0"]);
     for policy in [
         everything().and(AddressPolicy::public_only()),
@@ -141,7 +141,7 @@ fn single_labels_and_reserved_domains_are_local_names() {
 }
 
 #[test]
-fn two_policies_together_only_tighten() {
+fn combined_policies_allow_only_their_intersection() {
     let both = policy(&["10.0.0.0/8", "127.0.0.0/8"]).and(policy(&["10.0.0.0/8"]));
     assert_eq!(both.check(ip("10.1.1.1")), Ok(()));
     assert!(both.check(ip("127.0.0.1")).is_err());
@@ -176,7 +176,7 @@ fn the_local_policy_allows_loopback_and_private_addresses_only() {
 }
 
 #[test]
-fn a_refusal_says_what_would_allow_it() {
+fn a_denial_explains_how_to_allow_the_address() {
     let refused = AddressPolicy::default().check(ip("10.0.0.7")).unwrap_err();
     assert_eq!(refused.to_string(), "10.0.0.7 is a private address");
     assert!(
@@ -253,7 +253,7 @@ proptest! {
     }
 
     #[test]
-    fn a_mapped_address_is_judged_like_the_plain_one(address in any::<Ipv4Addr>()) {
+    fn a_mapped_address_is_classified_like_its_ipv4_address(address in any::<Ipv4Addr>()) {
         let policy = AddressPolicy::default();
         prop_assert_eq!(
             policy.check(address.into()),

@@ -157,7 +157,7 @@ pub enum Held {
 }
 
 /// The maximum length of a node quoted in evidence, in characters.
-const SHOWN_MAX: usize = 100;
+const QUOTE_MAX: usize = 100;
 
 impl JsonAssertion {
     /// Parses an assertion.
@@ -323,8 +323,8 @@ pub(super) fn cut(text: &str) -> String {
 }
 
 fn cut_masked(text: &str, secrets: &SentSecrets) -> String {
-    let mut shown = secrets.quote(text, SHOWN_MAX);
-    if text.chars().nth(SHOWN_MAX).is_some() && !shown.ends_with('…') {
+    let mut shown = secrets.quote(text, QUOTE_MAX);
+    if text.chars().nth(QUOTE_MAX).is_some() && !shown.ends_with('…') {
         shown.push('…');
     }
     shown

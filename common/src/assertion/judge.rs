@@ -66,12 +66,12 @@ pub enum Needed {
 #[must_use]
 pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
     let secrets = SentSecrets::default();
-    let parsed = Seen::of(head, &secrets);
+    let parsed = ParsedResponse::of(head, &secrets);
     let (mut keywords, mut whole) = (false, false);
     for assertion in assertions(spec) {
         match assertion {
             Assertion::Status(_) | Assertion::Header(_) => {
-                if assertion.judge(&parsed).is_some() {
+                if assertion.evaluate(&parsed).is_some() {
                     return Needed::Failed;
                 }
             }
@@ -100,7 +100,12 @@ pub fn judge(spec: &HttpSpec, response: &Answer<'_>) -> Verdict {
 /// Like [`judge()`], but masks `secrets` in the text that the verdict quotes from the response.
 #[must_use]
 pub fn judge_masked(spec: &HttpSpec, response: &Answer<'_>, secrets: &SentSecrets) -> Verdict {
-    verdict(|| assertions(spec), response, Some(response.status), secrets)
+    verdict(
+        || assertions(spec),
+        response,
+        Some(response.status),
+        secrets,
+    )
 }
 
 /// Evaluates the latency of a successful check, for check types without other assertions.
@@ -110,7 +115,7 @@ pub fn judge_latency(options: &Options, elapsed: Duration) -> Verdict {
         took: elapsed,
         ..Answer::default()
     };
-    let limits = || limits(options.max_latency, options.degraded_latency);
+    let limits = || latency_assertions(options.max_latency, options.degraded_latency);
     verdict(limits, &response, None, &SentSecrets::default())
 }
 
@@ -121,15 +126,15 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
     status: Option<u16>,
     secrets: &SentSecrets,
 ) -> Verdict {
-    let parsed = Seen::of(response, secrets);
-    let Some(first) = assertions().find_map(|assertion| assertion.judge(&parsed)) else {
+    let parsed = ParsedResponse::of(response, secrets);
+    let Some(first) = assertions().find_map(|assertion| assertion.evaluate(&parsed)) else {
         return Verdict {
             outcome: Outcome::Up,
             assertions: Vec::new(),
             hint: String::new(),
         };
     };
-    let line = |assertion: Assertion<'a>| match assertion.judge(&parsed) {
+    let line = |assertion: Assertion<'a>| match assertion.evaluate(&parsed) {
         Some(failure) => format!("{assertion}: failed, {}", failure.evidence),
         None => format!("{assertion}: ok"),
     };
@@ -149,17 +154,17 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
 }
 
 /// A response with its lazily decoded text and JSON.
-struct Seen<'a> {
-    answer: &'a Answer<'a>,
+struct ParsedResponse<'a> {
+    response: &'a Answer<'a>,
     secrets: &'a SentSecrets,
     text: OnceCell<Cow<'a, str>>,
     json: OnceCell<Result<Value, SyntaxError>>,
 }
 
-impl<'a> Seen<'a> {
+impl<'a> ParsedResponse<'a> {
     fn of(response: &'a Answer<'a>, secrets: &'a SentSecrets) -> Self {
         Self {
-            answer: response,
+            response,
             secrets,
             text: OnceCell::new(),
             json: OnceCell::new(),
@@ -168,7 +173,7 @@ impl<'a> Seen<'a> {
 
     fn text(&self) -> &str {
         self.text
-            .get_or_init(|| String::from_utf8_lossy(self.answer.body))
+            .get_or_init(|| String::from_utf8_lossy(self.response.body))
     }
 
     fn json(&self) -> Result<&Value, &SyntaxError> {
@@ -204,10 +209,10 @@ fn assertions(spec: &HttpSpec) -> impl Iterator<Item = Assertion<'_>> {
         .chain(spec.matches.iter().map(Assertion::Matches))
         .chain(spec.extras().not_matches.iter().map(Assertion::NotMatches))
         .chain(spec.json.iter().map(Assertion::Json))
-        .chain(limits(spec.max_latency, spec.degraded_latency))
+        .chain(latency_assertions(spec.max_latency, spec.degraded_latency))
 }
 
-fn limits<'a>(
+fn latency_assertions<'a>(
     max: Option<Duration>,
     degraded: Option<DegradedLatency>,
 ) -> impl Iterator<Item = Assertion<'a>> {
@@ -239,10 +244,10 @@ impl Failure {
 }
 
 impl Assertion<'_> {
-    fn judge(&self, parsed: &Seen<'_>) -> Option<Failure> {
+    fn evaluate(&self, parsed: &ParsedResponse<'_>) -> Option<Failure> {
         match self {
-            Self::Status(spec) => status(spec, parsed.answer),
-            Self::Header(expected) => header(expected, parsed.answer, parsed.secrets),
+            Self::Status(spec) => status(spec, parsed.response),
+            Self::Header(expected) => header(expected, parsed.response, parsed.secrets),
             Self::Contains(text) => contains(text, parsed),
             Self::NotContains(text) => parsed.text().contains(text).then(|| {
                 let message = format!("body contains `{text}`");
@@ -250,16 +255,21 @@ impl Assertion<'_> {
             }),
             Self::Matches(pattern) => (!pattern.is_match(parsed.text())).then(|| {
                 let message = format!("body does not match `{}`", pattern.as_str());
-                not_met(parsed, ReasonCode::HttpBody, message, "no match in the body")
+                body_failure(
+                    parsed,
+                    ReasonCode::HttpBody,
+                    message,
+                    "no match in the body",
+                )
             }),
             Self::NotMatches(pattern) => pattern.is_match(parsed.text()).then(|| {
                 let text = format!("body matches `{}`", pattern.as_str());
                 Failure::new(ReasonCode::HttpBody, text, "found in the body")
             }),
             Self::Json(assertion) => json(assertion, parsed),
-            Self::MaxLatency(limit) => slower(*limit, parsed.answer.took)
+            Self::MaxLatency(limit) => latency_violation(*limit, parsed.response.took)
                 .map(|message| Failure::new(ReasonCode::Latency, message.clone(), message)),
-            Self::DegradedLatency(thresholds) => degraded(thresholds, parsed.answer.took),
+            Self::DegradedLatency(thresholds) => degraded(thresholds, parsed.response.took),
         }
     }
 }
@@ -274,7 +284,11 @@ fn status(spec: &HttpSpec, response: &Answer<'_>) -> Option<Failure> {
     Some(Failure::new(ReasonCode::HttpStatus, message, evidence))
 }
 
-fn header(expected: &ExpectHeader, response: &Answer<'_>, secrets: &SentSecrets) -> Option<Failure> {
+fn header(
+    expected: &ExpectHeader,
+    response: &Answer<'_>,
+    secrets: &SentSecrets,
+) -> Option<Failure> {
     let ExpectHeader { name, value } = expected;
     let values = || {
         let named = response.headers.iter().filter(|(other, _)| other == name);
@@ -307,7 +321,7 @@ fn header(expected: &ExpectHeader, response: &Answer<'_>, secrets: &SentSecrets)
     Some(Failure::new(ReasonCode::HttpHeader, message, evidence))
 }
 
-fn contains(keyword: &str, parsed: &Seen<'_>) -> Option<Failure> {
+fn contains(keyword: &str, parsed: &ParsedResponse<'_>) -> Option<Failure> {
     if parsed.text().contains(keyword) {
         return None;
     }
@@ -315,9 +329,9 @@ fn contains(keyword: &str, parsed: &Seen<'_>) -> Option<Failure> {
     let near_miss = parsed
         .json()
         .ok()
-        .filter(|_| white_space::same_without(parsed.text(), keyword));
+        .filter(|_| white_space::contains_ignoring_whitespace(parsed.text(), keyword));
     let Some(document) = near_miss else {
-        return Some(not_met(
+        return Some(body_failure(
             parsed,
             ReasonCode::HttpBody,
             message,
@@ -333,7 +347,7 @@ fn contains(keyword: &str, parsed: &Seen<'_>) -> Option<Failure> {
     Some(failure)
 }
 
-fn json(assertion: &JsonAssertion, parsed: &Seen<'_>) -> Option<Failure> {
+fn json(assertion: &JsonAssertion, parsed: &ParsedResponse<'_>) -> Option<Failure> {
     // A long assertion must leave room for the cause.
     let text = || super::json::cut(assertion.as_str());
     let document = match parsed.json() {
@@ -349,7 +363,12 @@ fn json(assertion: &JsonAssertion, parsed: &Seen<'_>) -> Option<Failure> {
                 text()
             );
             let evidence = format!("the body is not JSON ({cause})");
-            return Some(not_met(parsed, ReasonCode::HttpJson, reason, &evidence));
+            return Some(body_failure(
+                parsed,
+                ReasonCode::HttpJson,
+                reason,
+                &evidence,
+            ));
         }
     };
     let violation = assertion.violation(document, parsed.secrets)?;
@@ -361,11 +380,16 @@ fn json(assertion: &JsonAssertion, parsed: &Seen<'_>) -> Option<Failure> {
 }
 
 /// The failure of a body assertion, reported as truncated if part of the body was unread.
-fn not_met(parsed: &Seen<'_>, code: ReasonCode, message: String, evidence: &str) -> Failure {
-    if !parsed.answer.truncated {
+fn body_failure(
+    parsed: &ParsedResponse<'_>,
+    code: ReasonCode,
+    message: String,
+    evidence: &str,
+) -> Failure {
+    if !parsed.response.truncated {
         return Failure::new(code, message, evidence);
     }
-    let read = parsed.answer.body.len();
+    let read = parsed.response.body.len();
     Failure::new(
         ReasonCode::HttpBodyTruncated,
         format!("{message} (only the first {read} bytes were read)"),
@@ -373,7 +397,7 @@ fn not_met(parsed: &Seen<'_>, code: ReasonCode, message: String, evidence: &str)
     )
 }
 
-fn slower(limit: Duration, elapsed: Duration) -> Option<String> {
+fn latency_violation(limit: Duration, elapsed: Duration) -> Option<String> {
     let message = || {
         format!(
             "took {}, exceeding {}",
@@ -385,11 +409,13 @@ fn slower(limit: Duration, elapsed: Duration) -> Option<String> {
 }
 
 fn degraded(thresholds: &DegradedLatency, elapsed: Duration) -> Option<Failure> {
-    let critical = thresholds.critical.and_then(|limit| slower(limit, elapsed));
+    let critical = thresholds
+        .critical
+        .and_then(|limit| latency_violation(limit, elapsed));
     let message = match critical {
         Some(message) => format!("{message} (critical)"),
         None => {
-            let message = slower(thresholds.warning, elapsed)?;
+            let message = latency_violation(thresholds.warning, elapsed)?;
             let has_critical = thresholds.critical.is_some();
             if has_critical {
                 format!("{message} (warning)")

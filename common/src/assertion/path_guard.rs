@@ -33,7 +33,7 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
     if path.len() > PATH_MAX {
         return Err(Refused::TooLong);
     }
-    let mut scanner = Seen::default();
+    let mut scanner = Scanner::default();
     let mut bytes = path.bytes().peekable();
     while let Some(byte) = bytes.next() {
         match byte {
@@ -42,13 +42,13 @@ pub(super) fn check(path: &str) -> Result<(), Refused> {
                 bytes.next();
                 scanner.descents += 1;
             }
-            _ => scanner.take(byte)?,
+            _ => scanner.scan(byte)?,
         }
     }
     if !scanner.open.is_empty() {
         return Err(Refused::Unpaired);
     }
-    scanner.cost(path)
+    scanner.check_cost(path)
 }
 
 fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Refused> {
@@ -64,7 +64,7 @@ fn skip_string(bytes: &mut impl Iterator<Item = u8>, quote: u8) -> Result<(), Re
 
 /// Counts the constructs of a path, outside string literals.
 #[derive(Default)]
-struct Seen {
+struct Scanner {
     /// The stack of open brackets.
     open: Vec<u8>,
     filters: usize,
@@ -75,8 +75,8 @@ struct Seen {
     roots: usize,
 }
 
-impl Seen {
-    fn take(&mut self, byte: u8) -> Result<(), Refused> {
+impl Scanner {
+    fn scan(&mut self, byte: u8) -> Result<(), Refused> {
         match byte {
             b'[' | b'(' | b'{' => {
                 self.open.push(byte);
@@ -119,7 +119,7 @@ impl Seen {
         self.filter_starts.retain(|start| *start < depth);
     }
 
-    fn cost(&self, path: &str) -> Result<(), Refused> {
+    fn check_cost(&self, path: &str) -> Result<(), Refused> {
         let regex = path.contains("match") || path.contains("search");
         let too_costly = [
             (self.descents > DESCENTS_MAX, "more than two `..` operators"),

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_expression_that_would_fill_the_memory_is_refused() {
+    fn an_expression_over_the_memory_limit_is_rejected() {
         assert!(matches!(
             Pattern::parse("(a{1000}){1000}"),
             Err(InvalidPattern::TooLarge(_))
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_expression_says_what_is_wrong_in_one_line() {
+    fn a_syntax_error_is_reported_in_one_line() {
         let refused = Pattern::parse("ok(").unwrap_err().to_string();
         assert_eq!(
             refused,
@@ -108,7 +108,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_panics(text in ".{0,60}", body in ".{0,60}") {
+        fn parsing_never_panics(text in ".{0,60}", body in ".{0,60}") {
             if let Ok(pattern) = Pattern::parse(&text) {
                 let _ = pattern.is_match(&body);
             }

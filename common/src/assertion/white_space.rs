@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::redact::SentSecrets;
 
 /// Whether `text` contains `keyword`, ignoring whitespace in both.
-pub(super) fn same_without(text: &str, keyword: &str) -> bool {
+pub(super) fn contains_ignoring_whitespace(text: &str, keyword: &str) -> bool {
     let bare = |text: &str| -> String { text.chars().filter(|c| !c.is_whitespace()).collect() };
     let keyword = bare(keyword);
     !keyword.is_empty() && bare(text).contains(&keyword)
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_hint_suggests_can_be_written_in_place_of_its_keyword() {
+    fn the_suggested_assertion_can_replace_the_keyword() {
         let document = json!({ "status": "ok", "checks": [{ "it's": "Ana's" }] });
         for (keyword, assertion) in [
             (r#""status": "ok""#, r#"$.status == "ok""#),

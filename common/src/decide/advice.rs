@@ -10,7 +10,7 @@ use crate::quorum::{InvalidQuorum, Policy, Quorum};
 use crate::rdap;
 
 /// The time allowed between a decision and its notification.
-const TELLING: Duration = Duration::from_secs(1);
+const NOTIFICATION_DELAY: Duration = Duration::from_secs(1);
 
 /// The warnings about a monitor's quorum and its check, in one line. Empty if there are none.
 #[must_use]
@@ -79,9 +79,9 @@ pub fn detection_bound(spec: &MonitorSpec, passing_regions: usize) -> Duration {
         .map_or(Duration::ZERO, |_| rdap::FRESH_FOR);
     let first_check = cached + spec.interval * gaps as u32 / assigned as u32 + spec.timeout;
     let bound = first_check
-        + rules::round(spec.timeout, spec.failures.get().into())
+        + rules::round_duration(spec.timeout, spec.failures.get().into())
         + spec.down_after
-        + TELLING;
+        + NOTIFICATION_DELAY;
     Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
 }
 

@@ -54,9 +54,10 @@ impl MonitorState {
 
     /// When to call [`Self::request_missing_votes`]. The times of all monitors are spread over the warm-up.
     pub(super) fn missing_votes_due_at(&self) -> Option<Time> {
-        let is_partial = (1..self.rules.quorum.required()).contains(&self.count.heard());
-        (is_partial && self.was_stored && !self.has_requested_votes)
-            .then(|| self.born + WARM_UP / 3 + identity::phase(self.id, WARM_UP / 2, Place::ALONE))
+        let is_partial = (1..self.rules.quorum.required()).contains(&self.count.reporting());
+        (is_partial && self.was_stored && !self.has_requested_votes).then(|| {
+            self.created_at + WARM_UP / 3 + identity::phase(self.id, WARM_UP / 2, Place::ALONE)
+        })
     }
 
     /// Requests a check from agents that have reported nothing since the start. Their summaries omit
@@ -69,7 +70,7 @@ impl MonitorState {
         for at in 0..self.voters.len() {
             let voter = &self.voters[at];
             if voter.streak.is_none() && voter.inconclusive.is_none() {
-                self.ask_renewal(at, now, effects);
+                self.request_renewal(at, now, effects);
             }
         }
     }

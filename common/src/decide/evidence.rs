@@ -12,7 +12,7 @@ use crate::plural::counted;
 use crate::time::Time;
 
 /// The type of decision, which selects the wording of the evidence.
-pub(super) enum Decided<'a> {
+pub(super) enum Decision<'a> {
     OpenedGlobal,
     /// The indexes of the regions that have failed for `regional_after`.
     OpenedRegional(&'a [usize]),
@@ -24,8 +24,8 @@ pub(super) enum Decided<'a> {
 
 impl MonitorState {
     /// The evidence for a decision. The votes must have just been counted.
-    pub(super) fn evidence(&self, decision: &Decided<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.wording(decision);
+    pub(super) fn evidence(&self, decision: &Decision<'_>, now: Time) -> Evidence {
+        let (rule, otherwise) = self.describe_decision(decision);
         Evidence {
             rule,
             otherwise,
@@ -53,7 +53,7 @@ impl MonitorState {
 
     fn region_evidence(&self, index: usize, now: Time) -> RegionEvidence {
         let region = &self.regions[index];
-        let (standing, because) = match self.all_gone(index, now) {
+        let (standing, because) = match self.describe_disconnection(index, now) {
             Some(disconnected) if region.vote == Some(Vote::Up) => (Standing::Stale, disconnected),
             Some(_) | None => self.standing(index, now),
         };
@@ -86,7 +86,7 @@ impl MonitorState {
                     .filter(voted)
                     .max_by_key(|voter| started(voter));
                 match last {
-                    Some(_) if self.cannot_judge(index) => {
+                    Some(_) if self.has_inconclusive_agent(index) => {
                         (Standing::Abstaining, self.why_abstaining(index))
                     }
                     Some(voter) => (Standing::Stale, self.why_stale(voter, now)),
@@ -98,20 +98,21 @@ impl MonitorState {
 
     /// Describes the disconnection, if all of the region's counted votes are from disconnected
     /// agents.
-    fn all_gone(&self, index: usize, now: Time) -> Option<String> {
+    fn describe_disconnection(&self, index: usize, now: Time) -> Option<String> {
         let window = self.rules.window();
         let mut counted = self
             .voters_in(index)
             .filter(|voter| voter.counts(now, window));
-        let disconnected = counted.try_fold(Time::EPOCH, |last, voter| Some(last.max(voter.lost?)))?;
+        let disconnected =
+            counted.try_fold(Time::EPOCH, |last, voter| Some(last.max(voter.lost?)))?;
         Some(format!(
             "its agent has been disconnected for {}",
-            span(now.since(disconnected))
+            format_seconds(now.since(disconnected))
         ))
     }
 
     /// Whether the latest result of a connected agent in the region is inconclusive.
-    fn cannot_judge(&self, index: usize) -> bool {
+    fn has_inconclusive_agent(&self, index: usize) -> bool {
         self.voters_in(index)
             .any(|voter| voter.lost.is_none() && voter.inconclusive.is_some())
     }
@@ -122,13 +123,13 @@ impl MonitorState {
             Some(at) if age < self.rules.window() => {
                 format!(
                     "its agent has been disconnected for {}",
-                    span(now.since(at))
+                    format_seconds(now.since(at))
                 )
             }
             Some(_) | None => format!(
                 "its latest result is {} old (limit: {})",
-                span(age),
-                span(self.rules.window())
+                format_seconds(age),
+                format_seconds(self.rules.window())
             ),
         }
     }
@@ -150,31 +151,31 @@ impl MonitorState {
             .filter(move |voter| voter.region_index() == Some(index))
     }
 
-    fn wording(&self, decision: &Decided<'_>) -> (String, String) {
+    fn describe_decision(&self, decision: &Decision<'_>) -> (String, String) {
         let quorum = self.rules.quorum;
         let (required, assigned) = (quorum.required(), quorum.assigned());
         let (down, up) = (self.count.down, self.count.live_up);
         match decision {
-            Decided::OpenedGlobal => (
-                self.met(),
+            Decision::OpenedGlobal => (
+                self.describe_quorum(),
                 format!("{}, no incident would have opened", self.without_down()),
             ),
-            Decided::Widened => (
-                self.met(),
+            Decision::Widened => (
+                self.describe_quorum(),
                 format!(
                     "{}, the incident would have stayed regional",
                     self.without_down()
                 ),
             ),
-            Decided::OpenedRegional(indexes) => self.lasting(indexes),
-            Decided::Narrowed => (
-                self.refuted(),
+            Decision::OpenedRegional(indexes) => self.describe_regional_failure(indexes),
+            Decision::Narrowed => (
+                self.describe_refutation(),
                 format!(
                     "{}, the incident would have stayed global",
                     self.without_up()
                 ),
             ),
-            Decided::Flapping => (
+            Decision::Flapping => (
                 format!(
                     "the monitor went down or changed scope {} times within an hour; {up} of \
                      {assigned} now voting up",
@@ -182,11 +183,14 @@ impl MonitorState {
                 ),
                 "with fewer changes, each one would have triggered a notification".to_owned(),
             ),
-            Decided::Closed(Resolution::Refuted) => (
-                format!("{}, and regional incidents are disabled", self.refuted()),
+            Decision::Closed(Resolution::Refuted) => (
+                format!(
+                    "{}, and regional incidents are disabled",
+                    self.describe_refutation()
+                ),
                 format!("{}, the incident would have stayed open", self.without_up()),
             ),
-            Decided::Closed(Resolution::Recovered) => (
+            Decision::Closed(Resolution::Recovered) => (
                 format!(
                     "no down votes, {up} of {assigned} voting up ({required} required), and every affected \
                      region has voted up since its last down vote"
@@ -196,16 +200,16 @@ impl MonitorState {
                     counted(required, "up vote"),
                 ),
             ),
-            Decided::Closed(Resolution::Unobserved) => (
+            Decision::Closed(Resolution::Unobserved) => (
                 format!(
                     "no down votes, {up} of {assigned} voting up ({required} required), and no results from \
                      {} for at least {}, so recovery was not observed there",
                     self.names(|region| region.vote.is_none() && !region.recovered, ", "),
-                    span(self.rules.silence()),
+                    format_seconds(self.rules.silence_timeout()),
                 ),
                 "an up vote from there would have resolved the incident as recovered".to_owned(),
             ),
-            Decided::Closed(Resolution::Forced) => (
+            Decision::Closed(Resolution::Forced) => (
                 match down {
                     0 => "resolved manually".to_owned(),
                     _ => format!("resolved manually with {down} of {assigned} still voting down"),
@@ -213,15 +217,15 @@ impl MonitorState {
                 "the incident would have stayed open until every affected region voted up"
                     .to_owned(),
             ),
-            Decided::Closed(Resolution::Paused) => by_edit("the monitor was paused"),
-            Decided::Closed(Resolution::Removed) => by_edit("the monitor was removed"),
-            Decided::Closed(Resolution::Reassigned) => {
-                by_edit("none of the affected regions is still assigned to the monitor")
+            Decision::Closed(Resolution::Paused) => describe_edit("the monitor was paused"),
+            Decision::Closed(Resolution::Removed) => describe_edit("the monitor was removed"),
+            Decision::Closed(Resolution::Reassigned) => {
+                describe_edit("none of the affected regions is still assigned to the monitor")
             }
         }
     }
 
-    fn met(&self) -> String {
+    fn describe_quorum(&self) -> String {
         let quorum = self.rules.quorum;
         let confirmed = self
             .regions
@@ -252,14 +256,14 @@ impl MonitorState {
         format!("with {}", counted(spare + 1, "fewer confirmed down vote"))
     }
 
-    fn refuted(&self) -> String {
+    fn describe_refutation(&self) -> String {
         let hold = self.refuted_since.map(|since| self.flap_hold(since));
         let quorum = self.rules.quorum;
         format!(
             "{} of {} voted up for {}, so the remaining regions cannot reach the quorum of {}",
             self.count.live_up,
             quorum.assigned(),
-            span(
+            format_seconds(
                 hold.unwrap_or_default()
                     .max(self.rules.constants.narrow_after)
             ),
@@ -275,8 +279,8 @@ impl MonitorState {
         format!("with {}", counted(spare + 1, "fewer up vote"))
     }
 
-    fn lasting(&self, indexes: &[usize]) -> (String, String) {
-        let after = span(self.rules.regional_after.unwrap_or_default());
+    fn describe_regional_failure(&self, indexes: &[usize]) -> (String, String) {
+        let after = format_seconds(self.rules.regional_after.unwrap_or_default());
         let regions: Vec<&str> = indexes
             .iter()
             .map(|&index| self.regions[index].name.as_str())
@@ -288,7 +292,7 @@ impl MonitorState {
             format!(
                 "{regions} failed continuously for at least {after}, with {} of {} reporting ({} \
                  required)",
-                self.count.heard(),
+                self.count.reporting(),
                 quorum.assigned(),
                 quorum.required(),
             ),
@@ -307,7 +311,7 @@ impl MonitorState {
     }
 }
 
-fn by_edit(rule: &str) -> (String, String) {
+fn describe_edit(rule: &str) -> (String, String) {
     (
         rule.to_owned(),
         "the incident would have stayed open until every affected region voted up".to_owned(),
@@ -335,6 +339,6 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
 }
 
 /// Formats a duration, truncated to seconds.
-fn span(span: Duration) -> String {
+fn format_seconds(span: Duration) -> String {
     crate::duration::format(Duration::from_secs(span.as_secs()))
 }

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use super::evidence::Decided;
+use super::evidence::Decision;
 use super::{Effect, MonitorState};
 use crate::duration;
 use crate::incident::{Author, Scope, TransitionKind};
@@ -80,7 +80,7 @@ impl MonitorState {
     }
 
     /// Starts the hold if the monitor is flapping, and returns whether the resolution must wait.
-    pub(super) fn hold_end(
+    pub(super) fn hold_resolution(
         &mut self,
         up_since: Time,
         now: Time,
@@ -119,7 +119,7 @@ impl MonitorState {
                 "{state} for now; the incident {next} if this lasts for {hold}, and outages until \
                  then do not trigger separate notifications"
             );
-            self.tell_flapping(note, now, effects);
+            self.notify_flapping(note, now, effects);
         }
     }
 
@@ -135,15 +135,16 @@ impl MonitorState {
             .transitions
             .iter()
             .rfind(|it| it.by.is_none())?;
-        let is_unreported = last_transition.kind == TransitionKind::Flapping && notified_at < down_at;
+        let is_unreported =
+            last_transition.kind == TransitionKind::Flapping && notified_at < down_at;
         (is_unreported && self.is_known_down())
             .then(|| (notified_at + HOUR).max(down_at + self.rules.constants.flap_hold))
     }
 
-    fn tell_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
+    fn notify_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
         self.durable.flapping.told_at = Some(now);
         let author = Author { by: None, note };
-        let evidence = Some(self.evidence(&Decided::Flapping, now));
+        let evidence = Some(self.evidence(&Decision::Flapping, now));
         let incidents = &mut self.durable.incidents;
         if let Some(changed) = incidents.transition(TransitionKind::Flapping, author, evidence, now)
         {
@@ -156,14 +157,14 @@ impl MonitorState {
         if self.rules.quorum.is_met(self.count.deciding)
             && self.relapse_due_at().is_some_and(|at| at <= now)
         {
-            self.tell_flapping("down again and staying down".to_owned(), now, effects);
+            self.notify_flapping("down again and staying down".to_owned(), now, effects);
         }
         if self.rules.quorum.is_met(self.count.deciding)
             || self.regions.iter().any(|it| self.has_lasting_failure(it))
         {
             self.unsaved |= self.durable.flapping.held_since.take().is_some();
         }
-        if !self.is_up_in_between() {
+        if !self.is_temporarily_up() {
             return;
         }
         let since = if self.scope() == Some(Scope::Regional) {
@@ -185,13 +186,13 @@ impl MonitorState {
         }
     }
 
-    fn is_up_in_between(&self) -> bool {
+    fn is_temporarily_up(&self) -> bool {
         self.incident().is_some_and(|open| open.up_spans.is_up())
     }
 
     /// Whether a global incident is open and not merely held by flapping, so that failed checks are
     /// expected.
     pub(super) fn is_known_down(&self) -> bool {
-        self.scope() == Some(Scope::Global) && !self.is_up_in_between()
+        self.scope() == Some(Scope::Global) && !self.is_temporarily_up()
     }
 }

@@ -24,7 +24,7 @@ impl MonitorState {
             }
             let superseded = self.voters.iter().any(|peer| {
                 peer.region_index() == absent.region_index()
-                    && peer.can_be_asked()
+                    && peer.is_available()
                     && peer.counts(now, window)
                     && live_streak(peer).is_some_and(|streak| !contradicted(absent, streak))
             });
@@ -45,7 +45,7 @@ impl MonitorState {
             return;
         }
         let region = voter.region_index().map(|index| &self.regions[index]);
-        if let Some(region) = region.filter(|region| region.sees == Some(Vote::Down)) {
+        if let Some(region) = region.filter(|region| region.raw_vote == Some(Vote::Down)) {
             voter.vote = Some(Vote::Down);
             voter.down_since = region.down_since;
         }
@@ -65,7 +65,7 @@ fn contradicted(voter: &Voter, peer: &Streak) -> bool {
         return false;
     };
     let opposite_at = match own.is_down() == peer.is_down() {
-        true => own.other,
+        true => own.last_opposite,
         false => Some(own.started),
     };
     opposite_at.is_some_and(|at| at >= peer.run_started)

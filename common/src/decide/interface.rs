@@ -20,10 +20,7 @@ pub enum Input<'a> {
     /// A live result that is already stored. Duplicate and outdated results are ignored.
     Result(&'a CheckResult),
     /// This monitor's entry in an agent's vote summary.
-    Summary {
-        agent: AgentId,
-        entry: SummaryEntry,
-    },
+    Summary { agent: AgentId, entry: SummaryEntry },
     /// An agent's connection or assignment to this monitor changed.
     Agent {
         agent: AgentId,
@@ -73,10 +70,7 @@ pub enum Effect {
     Transition(Box<Incident>),
     /// A status change, for pages, events and metrics. Changes to Unknown are suppressed for 90 s
     /// after startup, so `from` is the last published status.
-    Status {
-        from: Status,
-        to: Status,
-    },
+    Status { from: Status, to: Status },
     /// Send a warning, and commit it together with [`super::MonitorState::durable`].
     Warning(Box<Warning>),
     /// Commit [`super::MonitorState::durable`], which changed without a transition.

@@ -8,7 +8,7 @@ use crate::incident::Scope;
 use crate::time::Time;
 
 impl MonitorState {
-    pub(super) fn judge(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn evaluate(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if self.is_replaying {
             return;
         }
@@ -19,11 +19,11 @@ impl MonitorState {
                 .retain(|voter| voter.assigned || voter.counts(now, window));
             self.end_rounds(now);
             self.count_votes(now);
-            self.remember(now);
+            self.update_region_history(now);
             self.update_pending(now);
             self.update_reason(now);
             self.note_down(now, effects);
-            self.ask_what_is_due(now, effects);
+            self.request_due_checks(now, effects);
             for _ in 0..STEPS_MAX {
                 if !self.step(now, effects) {
                     break;
@@ -35,7 +35,7 @@ impl MonitorState {
             self.update_snapshot(now);
         }
         self.outvoted = self.find_outvoted();
-        self.settle(now, effects);
+        self.update_status(now, effects);
         self.warn_of_latency(now, effects);
         if std::mem::take(&mut self.unsaved) {
             effects.push(Effect::Save);
@@ -53,26 +53,26 @@ impl MonitorState {
     }
 
     /// Updates the state that outlasts the current votes.
-    fn remember(&mut self, now: Time) {
+    fn update_region_history(&mut self, now: Time) {
         for region in &mut self.regions {
             region.silent_since = match region.vote {
                 Some(_) => None,
                 None => region.silent_since.or(Some(now)),
             };
             // A passed check counts as a recovery even in a quarantined region.
-            let sees_up = region.sees == Some(Vote::Up) && region.live;
+            let sees_up = region.raw_vote == Some(Vote::Up) && region.live;
             region.recovered = sees_up || (region.recovered && !region.is_down());
         }
         let down = self.regions.iter().filter(|region| region.is_down());
         let earliest = down.map(|region| region.down_since).min();
         self.failing_since = earliest.map(|at| self.failing_since.unwrap_or(at));
-        self.remember_recovered();
+        self.store_recovered_regions();
         self.unmute(now);
     }
 
     /// Stores which affected regions have voted Up since their last Down, so that this survives a
     /// restart.
-    fn remember_recovered(&mut self) {
+    fn store_recovered_regions(&mut self) {
         let Some(incident) = &self.durable.incidents.open else {
             return;
         };
@@ -95,7 +95,7 @@ impl MonitorState {
     /// Whether enough regions are reporting, and too few vote Down for a global incident.
     pub(super) fn is_not_down(&self) -> bool {
         let quorum = self.rules.quorum;
-        quorum.is_heard(self.count.heard()) && !quorum.is_met(self.count.down)
+        quorum.is_heard(self.count.reporting()) && !quorum.is_met(self.count.down)
     }
 
     /// Lifts the mute from a manual resolution once the monitor or region is no longer Down.
@@ -118,11 +118,11 @@ impl MonitorState {
     }
 
     /// Derives the status from the votes, and publishes it if it has changed.
-    fn settle(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    fn update_status(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let quorum = self.rules.quorum;
         let status = match self.activity {
             Activity::Paused | Activity::Removed => Status::Paused,
-            Activity::Active if !quorum.is_heard(self.count.heard()) => Status::Unknown,
+            Activity::Active if !quorum.is_heard(self.count.reporting()) => Status::Unknown,
             Activity::Active if self.scope() == Some(Scope::Global) => Status::Down,
             Activity::Active if self.durable.muted_until_not_down => Status::Down,
             Activity::Active if self.count.degraded >= quorum.required() => Status::Degraded,
@@ -136,18 +136,18 @@ impl MonitorState {
             self.status = status;
             // The brief, unpublished Unknown after a restart must not reset the status's start
             // time.
-            let mut known = published.into_iter().chain(self.before_start);
+            let mut known = published.into_iter().chain(self.status_before_restart);
             let continued = known.find(|published| published.status == status);
             self.since = continued.map_or(now, |published| published.since);
             if status != Status::Unknown {
-                self.before_start = None;
+                self.status_before_restart = None;
             }
         }
         // Right after startup, Unknown only means that agents are still reconnecting.
         let is_suppressed = status == Status::Unknown && self.is_starting(now);
-        if self.last_said() != Some(status) && !is_suppressed {
+        if self.published_status() != Some(status) && !is_suppressed {
             effects.push(Effect::Status {
-                from: self.last_said().unwrap_or(Status::Unknown),
+                from: self.published_status().unwrap_or(Status::Unknown),
                 to: status,
             });
             let since = self.since;
@@ -156,13 +156,13 @@ impl MonitorState {
         }
     }
 
-    pub(super) fn last_said(&self) -> Option<Status> {
+    pub(super) fn published_status(&self) -> Option<Status> {
         self.durable.said.map(|published| published.status)
     }
 
     /// Whether the warm-up period, in which agents reconnect, is still running.
     pub(super) fn is_starting(&self, now: Time) -> bool {
-        now < self.born + WARM_UP
+        now < self.created_at + WARM_UP
     }
 
     /// Whether votes may be missing only because agents have not reconnected since a restart.
@@ -175,7 +175,7 @@ impl MonitorState {
         let failing = self
             .regions
             .iter()
-            .filter(|region| region.sees == Some(Vote::Down));
+            .filter(|region| region.raw_vote == Some(Vote::Down));
         self.activity == Activity::Active
             && self.durable.incidents.open.is_none()
             && self.round.is_none()
@@ -201,7 +201,7 @@ impl MonitorState {
             .iter()
             .chain(&self.recovery)
             .map(|round| round.ends);
-        let lasting = (0..self.regions.len()).filter_map(|index| self.lasts_from(index));
+        let lasting = (0..self.regions.len()).filter_map(|index| self.regional_due_at(index));
         let narrows = self
             .refuted_since
             .map(|since| since + self.rules.constants.narrow_after);
@@ -210,14 +210,15 @@ impl MonitorState {
             .map(|since| since + self.flap_hold(since));
         let regional = self.scope() == Some(Scope::Regional);
         let silent = self.regions.iter().filter(|_| regional);
-        let silence_deadlines = silent.filter_map(|region| self.given_up_at(region));
-        let warm_up_end = (self.last_said() != Some(self.status)).then(|| self.born + WARM_UP);
+        let silence_deadlines = silent.filter_map(|region| self.silence_deadline(region));
+        let warm_up_end =
+            (self.published_status() != Some(self.status)).then(|| self.created_at + WARM_UP);
         let all = stale.chain(rounds).chain(lasting).chain(silence_deadlines);
         all.chain(narrows)
             .chain(narrows_held)
             .chain(self.held_until())
             .chain(self.relapse_due_at())
-            .chain(self.next_periodic_ask())
+            .chain(self.next_recovery_poll())
             .chain(self.degraded_clears_at())
             .chain(self.next_deadline_checks())
             .chain(self.missing_votes_due_at())

@@ -23,7 +23,7 @@ impl MonitorState {
         let voters = self
             .voters
             .iter()
-            .filter(|it| it.region == *region && it.can_be_asked());
+            .filter(|it| it.region == *region && it.is_available());
         let requests = voters.filter_map(|voter| {
             let latest = voter
                 .streak
@@ -44,7 +44,7 @@ impl MonitorState {
         requests.collect()
     }
 
-    pub(super) fn act(
+    pub(super) fn apply_action(
         &mut self,
         by: String,
         action: ActionKind,
@@ -91,13 +91,13 @@ impl MonitorState {
                 incident.scope == Scope::Global && !self.is_not_down();
         }
         // Resolving during the flap hold only skips the wait: the monitor has recovered.
-        let has_recovered = self.all_up() && self.named_all(|region| region.recovered);
+        let has_recovered = self.all_up() && self.all_affected(|region| region.recovered);
         let (resolution, ended_at) = match has_recovered {
             true => (Resolution::Recovered, self.up_since(now)),
             false => (Resolution::Forced, now),
         };
         self.close(resolution, ended_at, Author::of(by, ""), now, effects);
-        self.judge(now, effects);
+        self.evaluate(now, effects);
         Ok(())
     }
 }

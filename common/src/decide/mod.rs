@@ -100,7 +100,7 @@ pub struct MonitorState {
     /// Most monitors have no open incident, so it is boxed.
     durable: DurableOf<Box<Incident>>,
     /// Results that started up to this time were evaluated before the restart, and are ignored.
-    settled: Time,
+    decided_until: Time,
     is_replaying: bool,
     is_in_maintenance: bool,
     /// Whether the durable state has changed without a transition.
@@ -113,17 +113,17 @@ pub struct MonitorState {
     /// When a restart or an edit discarded the votes. Cleared by the next verdict.
     votes_reset_at: Option<Time>,
     /// Makes nonces unique.
-    asks: u64,
+    nonce_counter: u64,
     /// When checks were last requested from the Down regions because the interval is long.
-    asked_down: Time,
+    down_polled_at: Time,
     /// Since when the open global incident has been continuously refuted.
     refuted_since: Option<Time>,
     failing_since: Option<Time>,
     status: Status,
     since: Time,
     /// The status before the restart. Cleared by the first verdict.
-    before_start: Option<Said>,
-    born: Time,
+    status_before_restart: Option<Said>,
+    created_at: Time,
     /// Whether the monitor existed before the restart, so that its agents have yet to reconnect.
     was_stored: bool,
     /// Whether the votes that were missing after the start have been requested.
@@ -189,8 +189,8 @@ impl MonitorState {
             outvoted: Vec::new(),
             count: Count::default(),
             // The clock may have been set back.
-            settled: settled(&durable).min(now),
-            before_start: durable.said,
+            decided_until: last_decision_at(&durable).min(now),
+            status_before_restart: durable.said,
             was_stored: durable.said.is_some(),
             // A monitor that is created paused has no status change that would store the time of the pause.
             unsaved: monitor.paused && durable.said.is_none(),
@@ -204,13 +204,13 @@ impl MonitorState {
             recovery: None,
             verification: None,
             votes_reset_at: Some(now),
-            asks: 0,
-            asked_down: now,
+            nonce_counter: 0,
+            down_polled_at: now,
             refuted_since: None,
             failing_since: None,
             status,
             since: known.map_or(now, |published| published.since),
-            born: now,
+            created_at: now,
             wake: now,
             steady: false,
             fast_since: None,
@@ -255,7 +255,7 @@ impl MonitorState {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         if now >= self.wake {
-            self.judge(now, effects);
+            self.evaluate(now, effects);
         }
         let mut outcome = Ok(());
         match input {
@@ -263,9 +263,9 @@ impl MonitorState {
                 if let Some(verification) = &mut self.verification {
                     verification.record(result);
                 }
-                self.heard(result, now, effects);
+                self.on_result(result, now, effects);
             }
-            Input::Summary { agent, entry } => self.summarised(agent, &entry, now, effects),
+            Input::Summary { agent, entry } => self.on_summary(agent, &entry, now, effects),
             Input::Agent {
                 agent,
                 region,
@@ -275,11 +275,11 @@ impl MonitorState {
             Input::Replayed => self.replayed(now, effects),
             Input::Quarantined(regions) => {
                 self.quarantined = regions.into();
-                self.judge(now, effects);
+                self.evaluate(now, effects);
             }
-            Input::Saved(monitor) => self.saved(monitor, now, effects),
-            Input::Removed => self.removed(now, effects),
-            Input::Action(by, action) => outcome = self.act(by, action, now, effects),
+            Input::Saved(monitor) => self.on_saved(monitor, now, effects),
+            Input::Removed => self.on_removed(now, effects),
+            Input::Action(by, action) => outcome = self.apply_action(by, action, now, effects),
             Input::Verify(since) => self.request_verification(since),
             Input::Tick => {}
         }
@@ -330,11 +330,11 @@ impl MonitorState {
             round.clock_set(by_millis);
         }
         for at in [
-            &mut self.settled,
-            &mut self.asked_down,
+            &mut self.decided_until,
+            &mut self.down_polled_at,
             &mut self.reason_changes.saved_at,
             &mut self.since,
-            &mut self.born,
+            &mut self.created_at,
             &mut self.wake,
         ] {
             *at = at.moved(by_millis);
@@ -366,7 +366,11 @@ impl MonitorState {
         if let Some(slow) = &mut self.durable.warned.degraded {
             slow.since = slow.since.moved(by_millis);
         }
-        for published in self.before_start.iter_mut().chain(&mut self.durable.said) {
+        for published in self
+            .status_before_restart
+            .iter_mut()
+            .chain(&mut self.durable.said)
+        {
             published.since = published.since.moved(by_millis);
         }
     }
@@ -383,11 +387,11 @@ impl MonitorState {
         self.view_at(now)
     }
 
-    fn heard(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {
+    fn on_result(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {
         let started = result.started;
         let usable = self.activity == Activity::Active
-            && result.meaning == self.rules.meaning
-            && started > self.settled
+            && result.meaning == self.rules.check_hash
+            && started > self.decided_until
             && started <= now + FUTURE_MAX;
         let Some(index) = self.voter_of(result.agent).filter(|_| usable) else {
             return;
@@ -423,7 +427,7 @@ impl MonitorState {
                 let declined = voter.declines();
                 voter.inconclusive = Some(Box::new(reason.clone()));
                 if voter.is_blind() || voter.declines() != declined {
-                    self.judge(now, effects);
+                    self.evaluate(now, effects);
                 }
             }
             return;
@@ -434,17 +438,17 @@ impl MonitorState {
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);
         // A result that contradicts a suspended vote does not make it live again.
         voter.renewed &= voter.counts(now, window);
-        voter.absorb(result, &self.rules);
+        voter.record(result, &self.rules);
         voter.note_critical(&result.outcome, result.took, &self.rules);
         self.share_trace(index);
         let index = self.retire_predecessor(index);
         if result.outcome.is_down() && !was_down && !self.is_known_down() {
-            self.suspect(index, started, Some(result.run), now, effects);
+            self.confirm_failure(index, started, Some(result.run), now, effects);
         }
         if turns_up && self.awaits_recovery() {
-            self.recover(index, Some(result.run), now, effects);
+            self.confirm_recovery(index, Some(result.run), now, effects);
         }
-        self.judge(now, effects);
+        self.evaluate(now, effects);
     }
 
     /// Drops an unassigned agent once its successor has voted. Returns the successor's new index.
@@ -482,7 +486,7 @@ impl MonitorState {
             .filter(|&index| self.voters[index].region == region);
         match (status, known) {
             (AgentStatus::Connected | AgentStatus::Lost(_), _) => {
-                let index = known.unwrap_or_else(|| self.voter(agent, region, now));
+                let index = known.unwrap_or_else(|| self.add_voter(agent, region, now));
                 let voter = &mut self.voters[index];
                 voter.assigned = true;
                 voter.lost = match status {
@@ -492,7 +496,7 @@ impl MonitorState {
                 // After a reconnect, the vote cannot decide anything until a new result renews it.
                 voter.renewed &= status != AgentStatus::Connected;
                 voter.superseded &= status != AgentStatus::Connected;
-                self.ask_newcomer(index, now, effects);
+                self.add_to_round(index, now, effects);
                 if let Some(pending) = &mut self.durable.pending {
                     pending.retry_at = Time::EPOCH;
                 }
@@ -501,16 +505,16 @@ impl MonitorState {
             (AgentStatus::Unassigned, None) => {}
             (AgentStatus::Revoked, _) => self.voters.retain(|voter| voter.agent != agent),
         }
-        self.judge(now, effects);
+        self.evaluate(now, effects);
     }
 
     /// Adds a voter, replacing the agent's voter in another region. Returns its index.
-    fn voter(&mut self, agent: AgentId, region: Region, now: Time) -> usize {
+    fn add_voter(&mut self, agent: AgentId, region: Region, now: Time) -> usize {
         self.voters.retain(|voter| voter.agent != agent);
         let mut voter = Voter::new(agent, region);
         voter.locate(self.regions.iter().map(|region| &region.name));
         // After a restart, the published status holds until two consecutive results contradict it.
-        voter.degraded = self.is_starting(now) && self.last_said() == Some(Status::Degraded);
+        voter.degraded = self.is_starting(now) && self.published_status() == Some(Status::Degraded);
         let replaced = |other: &&Voter| {
             let claimed = self.voters.iter().any(|s| s.replaces == Some(other.agent));
             !other.assigned && other.region == voter.region && !claimed
@@ -529,7 +533,7 @@ impl MonitorState {
 /// The time of the last stored decision: on the open incident, or the end of the previous one.
 /// Earlier results must be ignored. Votes are not stored, so an old Up could resolve the open
 /// incident, and an old Down could reopen the previous one.
-fn settled(durable: &Durable) -> Time {
+fn last_decision_at(durable: &Durable) -> Time {
     let transitions = durable.incidents.open.iter().flat_map(|i| &i.transitions);
     let decisions = transitions.filter(|t| t.evidence.is_some()).map(|t| t.at);
     let last = decisions.chain(durable.incidents.last_ended_at).max();

@@ -30,8 +30,8 @@ impl MonitorState {
         let quorum = self.rules.quorum;
         // A quorum of `any` cannot be refuted, so it requires Up votes from all other regions.
         let needed = usize::from(quorum.refuting().min(quorum.assigned() - 1).max(1));
-        let fails = |region: &&RegionState| region.sees == Some(Vote::Down) && region.repeated;
-        let is_refuted = |region: &&RegionState| self.seen_up_meanwhile(region) >= needed;
+        let fails = |region: &&RegionState| region.raw_vote == Some(Vote::Down) && region.repeated;
+        let is_refuted = |region: &&RegionState| self.regions_up_during_failure(region) >= needed;
         let outvoted = self.regions.iter().filter(fails).filter(is_refuted);
         outvoted
             .map(|region| Outvoted {
@@ -43,12 +43,12 @@ impl MonitorState {
 
     /// Counts the regions whose checks passed while `failing` was down. The overlap matters,
     /// because some region is always the first or last to see a real outage.
-    fn seen_up_meanwhile(&self, failing: &RegionState) -> usize {
+    fn regions_up_during_failure(&self, failing: &RegionState) -> usize {
         let saw_it_up = |&index: &usize| {
             let mut streaks = self
                 .voters_in(index)
                 .filter_map(|voter| voter.streak.as_ref());
-            self.regions[index].sees == Some(Vote::Up)
+            self.regions[index].raw_vote == Some(Vote::Up)
                 && streaks.any(|streak| {
                     !streak.is_down()
                         && streak.started > failing.down_since

@@ -162,7 +162,7 @@ impl MonitorState {
             voter
                 .streak
                 .as_ref()
-                .is_some_and(|it| it.other > Some(since))
+                .is_some_and(|it| it.last_opposite > Some(since))
         };
         let regions = self.regions.iter().enumerate();
         regions
@@ -191,7 +191,7 @@ impl MonitorState {
             return;
         }
         let nonce = self.next_nonce(now);
-        for voter in self.voters.iter().filter(|voter| voter.can_be_asked()) {
+        for voter in self.voters.iter().filter(|voter| voter.is_available()) {
             effects.push(check_now(voter.agent, nonce, 1, wait + rules::SPACING));
         }
     }
@@ -204,14 +204,14 @@ impl MonitorState {
         };
         let nonce = self.next_nonce(now);
         let is_fresh = |streak: &Streak| streak.started >= deadline;
-        for voter in self.voters.iter().filter(|voter| voter.can_be_asked()) {
+        for voter in self.voters.iter().filter(|voter| voter.is_available()) {
             if !(voter.renewed && voter.streak.as_ref().is_some_and(is_fresh)) {
                 effects.push(check_now(voter.agent, nonce, 1, CLOCK_MARGIN));
             }
         }
         if let Some(pending) = &mut self.durable.pending {
             let backoff = now.since(deadline) / BACKOFF_DIVISOR;
-            pending.retry_at = now + backoff.max(rules::round(self.rules.timeout, 1));
+            pending.retry_at = now + backoff.max(rules::round_duration(self.rules.timeout, 1));
         }
     }
 }

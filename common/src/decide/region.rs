@@ -23,7 +23,7 @@ use crate::time::Time;
 pub(super) struct RegionState {
     pub(super) name: Region,
     /// The combined vote of the agents. It equals `vote` unless the region `abstains`.
-    pub(super) sees: Option<Vote>,
+    pub(super) raw_vote: Option<Vote>,
     /// The region is quarantined, and the others can reach the quorum.
     pub(super) abstains: bool,
     /// All of its agents decline the monitor.
@@ -51,7 +51,7 @@ pub(super) struct RegionState {
     /// Since when the region has had no vote.
     pub(super) silent_since: Option<Time>,
     /// The start of the streak for which a recheck was requested at `regional_after`.
-    pub(super) asked_run: Option<Time>,
+    pub(super) rechecked_streak: Option<Time>,
 }
 
 /// The number of regions with each type of vote.
@@ -68,7 +68,7 @@ pub(super) struct Count {
 }
 
 impl Count {
-    pub(super) fn heard(self) -> u8 {
+    pub(super) fn reporting(self) -> u8 {
         self.down + self.up
     }
 }
@@ -85,7 +85,7 @@ impl RegionState {
     pub(super) fn new(name: Region, now: Time) -> Self {
         Self {
             name,
-            sees: None,
+            raw_vote: None,
             abstains: false,
             declines: false,
             vote: None,
@@ -101,7 +101,7 @@ impl RegionState {
             newest: Time::EPOCH,
             recovered: false,
             silent_since: Some(now),
-            asked_run: None,
+            rechecked_streak: None,
         }
     }
 
@@ -126,7 +126,7 @@ impl RegionState {
         for at in [
             &mut self.turned_down,
             &mut self.silent_since,
-            &mut self.asked_run,
+            &mut self.rechecked_streak,
         ] {
             *at = at.map(|at| at.moved(by_millis));
         }
@@ -151,7 +151,7 @@ pub(super) fn tally(
         let region_voters = voters
             .iter()
             .filter(|voter| voter.region_index() == Some(index));
-        tally_one(region, region_voters, rules, decisive_from, now, scratch);
+        tally_region(region, region_voters, rules, decisive_from, now, scratch);
     }
     confirm(regions, rules);
     let mut count = Count::default();
@@ -166,7 +166,7 @@ pub(super) fn tally(
     count
 }
 
-fn tally_one<'a>(
+fn tally_region<'a>(
     region: &mut RegionState,
     voters: impl Iterator<Item = &'a Voter>,
     rules: &Rules,
@@ -228,7 +228,7 @@ fn tally_one<'a>(
     if region.is_live_down() {
         region.run_started = nth(&mut scratch.runs, total / 2);
     }
-    region.sees = region.vote;
+    region.raw_vote = region.vote;
     if region.abstains {
         region.vote = None;
         region.degraded = false;
@@ -243,7 +243,7 @@ fn nth<T: Copy + Ord>(times: &mut [T], index: usize) -> T {
 }
 
 fn confirm(regions: &mut [RegionState], rules: &Rules) {
-    let max_gap = rules.together();
+    let max_gap = rules.correlation_window();
     for index in 0..regions.len() {
         let region = &regions[index];
         let with = |other: &RegionState| match (region.turned_down, other.turned_down) {

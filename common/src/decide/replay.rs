@@ -20,10 +20,10 @@ impl MonitorState {
         let without_vote = self
             .voter_of(result.agent)
             .filter(|&index| self.voters[index].vote.is_none());
-        self.heard(result, now, effects);
+        self.on_result(result, now, effects);
         // A single success during an outage is not a recovery if `successes` requires several.
         if let Some(index) = without_vote
-            && self.presumed(index) == Vote::Down
+            && self.presumed_vote(index) == Vote::Down
         {
             let voter = &mut self.voters[index];
             let has_recovered = self.durable.recovered.contains(&voter.region);
@@ -36,11 +36,11 @@ impl MonitorState {
 
     pub(super) fn replayed(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if std::mem::take(&mut self.is_replaying) {
-            self.judge(now, effects);
+            self.evaluate(now, effects);
             self.voters
                 .iter_mut()
                 .for_each(|voter| voter.renewed = false);
-            self.judge(now, effects);
+            self.evaluate(now, effects);
         }
     }
 }

@@ -23,10 +23,10 @@ use crate::result::Run;
 use crate::time::Time;
 
 /// Above this interval, scheduled checks would detect a recovery too late.
-const ASK_ABOVE: Duration = Duration::from_secs(60);
+const POLL_ABOVE_INTERVAL: Duration = Duration::from_secs(60);
 /// Down regions are polled at intervals of a tenth of the incident's age, with this minimum.
-const ASK_EVERY_MIN: Duration = Duration::from_secs(60);
-const ASK_AGE_PART: u32 = 10;
+const POLL_INTERVAL_MIN: Duration = Duration::from_secs(60);
+const POLL_AGE_DIVISOR: u32 = 10;
 
 /// A confirmation or recovery round in progress.
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ pub(super) struct Round {
     pub(super) ends: Time,
     /// The nonces of the round's requests.
     nonces: Vec<u64>,
-    looked_twice: Vec<AgentId>,
+    rechecked: Vec<AgentId>,
 }
 
 impl Round {
@@ -46,7 +46,7 @@ impl Round {
         self.ends = self.ends.moved(by_millis);
     }
 
-    fn is_answered_by(&self, run: Option<Run>) -> bool {
+    fn has_requested(&self, run: Option<Run>) -> bool {
         matches!(run, Some(Run::Asked { nonce, .. }) if self.nonces.contains(&nonce))
     }
 }
@@ -54,7 +54,7 @@ impl Round {
 impl MonitorState {
     /// Handles a Down result from a voter that was not failing: starts a round or joins the current
     /// one.
-    pub(super) fn suspect(
+    pub(super) fn confirm_failure(
         &mut self,
         voter: usize,
         started: Time,
@@ -69,39 +69,39 @@ impl MonitorState {
         let last_up = self.voters[voter]
             .streak
             .as_ref()
-            .and_then(|streak| streak.other);
+            .and_then(|streak| streak.last_opposite);
         let is_outdated = |round: &Round| {
             matches!(run, Some(Run::Slot(_))) && last_up > Some(round.first_failed_at)
         };
         let Some(mut round) = self.round.take().filter(|round| !is_outdated(round)) else {
             let nonce = self.next_nonce(now);
             for other in self.voters.iter().filter(|s| s.agent != first_failing) {
-                if other.can_be_asked() {
+                if other.is_available() {
                     effects.push(check_now(other.agent, nonce, count, Duration::ZERO));
                 }
             }
-            self.second_look(voter, count, now, effects);
+            self.request_recheck(voter, count, now, effects);
             self.anticipate_deadline(now.since(started), now, effects);
             self.round = Some(Box::new(Round {
                 first_failed_at: started,
-                ends: now + rules::round(self.rules.timeout, count),
+                ends: now + rules::round_duration(self.rules.timeout, count),
                 nonces: vec![nonce],
-                looked_twice: vec![first_failing],
+                rechecked: vec![first_failing],
             }));
             return;
         };
         // If several checks were requested, the remaining ones serve as the recheck.
-        let recheck_follows = count > 1 && round.is_answered_by(run);
-        if !recheck_follows && !round.looked_twice.contains(&first_failing) {
-            round.looked_twice.push(first_failing);
-            self.second_look(voter, count, now, effects);
+        let recheck_follows = count > 1 && round.has_requested(run);
+        if !recheck_follows && !round.rechecked.contains(&first_failing) {
+            round.rechecked.push(first_failing);
+            self.request_recheck(voter, count, now, effects);
         }
         self.round = Some(round);
     }
 
     /// Handles a passed check from a voter that voted Down during an incident. The voter has
     /// recorded the result, but the regions have not been recounted.
-    pub(super) fn recover(
+    pub(super) fn confirm_recovery(
         &mut self,
         voter: usize,
         run: Option<Run>,
@@ -114,27 +114,27 @@ impl MonitorState {
             Some(round) => round,
             None => {
                 let nonce = self.next_nonce(now);
-                self.ask_down(nonce, count, Some(agent), effects);
+                self.recheck_down_regions(nonce, count, Some(agent), effects);
                 Box::new(Round {
                     first_failed_at: now,
-                    ends: now + rules::round(self.rules.timeout, count),
+                    ends: now + rules::round_duration(self.rules.timeout, count),
                     nonces: vec![nonce],
-                    looked_twice: Vec::new(),
+                    rechecked: Vec::new(),
                 })
             }
         };
-        let undecided = self.voters[voter].vote == Some(Vote::Down) && !round.is_answered_by(run);
-        if undecided && !round.looked_twice.contains(&agent) {
-            round.looked_twice.push(agent);
-            self.second_look(voter, count, now, effects);
+        let undecided = self.voters[voter].vote == Some(Vote::Down) && !round.has_requested(run);
+        if undecided && !round.rechecked.contains(&agent) {
+            round.rechecked.push(agent);
+            self.request_recheck(voter, count, now, effects);
         }
         self.recovery = Some(round);
     }
 
     /// Adds a reconnected agent to the current round. An earlier request is repeated, because its
     /// result may have been lost with the session.
-    pub(super) fn ask_newcomer(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
-        if self.round.is_none() || !self.voters[voter].can_be_asked() {
+    pub(super) fn add_to_round(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
+        if self.round.is_none() || !self.voters[voter].is_available() {
             return;
         }
         let nonce = self.next_nonce(now);
@@ -146,8 +146,8 @@ impl MonitorState {
     }
 
     /// Requests a live result to replace an agent's summary.
-    pub(super) fn ask_renewal(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
-        if self.voters[voter].can_be_asked() {
+    pub(super) fn request_renewal(&mut self, voter: usize, now: Time, effects: &mut Vec<Effect>) {
+        if self.voters[voter].is_available() {
             let nonce = self.next_nonce(now);
             effects.push(check_now(
                 self.voters[voter].agent,
@@ -187,27 +187,27 @@ impl MonitorState {
 
     /// Requests checks from regions that have failed for `regional_after`, and polls for a recovery
     /// if the interval is long.
-    pub(super) fn ask_what_is_due(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn request_due_checks(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for index in 0..self.regions.len() {
-            let due = self.lasts_from(index).filter(|&at| at <= now);
+            let due = self.regional_due_at(index).filter(|&at| at <= now);
             let region = &mut self.regions[index];
-            let needs_recheck = region.asked_run != Some(region.run_started);
+            let needs_recheck = region.rechecked_streak != Some(region.run_started);
             if due.is_some_and(|at| needs_recheck && region.newest < at) {
-                region.asked_run = Some(region.run_started);
+                region.rechecked_streak = Some(region.run_started);
                 let nonce = self.next_nonce(now);
-                self.ask_down_at(index, nonce, 1, None, effects);
+                self.recheck_down_agents(index, nonce, 1, None, effects);
             }
         }
-        if self.next_periodic_ask().is_some_and(|at| at <= now) {
-            self.asked_down = now;
+        if self.next_recovery_poll().is_some_and(|at| at <= now) {
+            self.down_polled_at = now;
             let nonce = self.next_nonce(now);
-            self.ask_down(nonce, 1, None, effects);
+            self.recheck_down_regions(nonce, 1, None, effects);
         }
     }
 
     /// When a region's failure will have lasted long enough for a regional incident. `None` if it
     /// cannot open one.
-    pub(super) fn lasts_from(&self, index: usize) -> Option<Time> {
+    pub(super) fn regional_due_at(&self, index: usize) -> Option<Time> {
         let region = &self.regions[index];
         let can_open = self.durable.incidents.open.is_none()
             && self.durable.pending.is_none()
@@ -223,29 +223,35 @@ impl MonitorState {
     }
 
     /// When to poll the Down regions next.
-    pub(super) fn next_periodic_ask(&self) -> Option<Time> {
+    pub(super) fn next_recovery_poll(&self) -> Option<Time> {
         let muted_since = self.durable.muted_until_not_down.then_some(self.since);
         let down_since = self.incident().map(|it| it.started_at).or(muted_since)?;
-        let age = self.asked_down.since(down_since);
-        let interval = (age / ASK_AGE_PART).max(ASK_EVERY_MIN);
-        (self.rules.interval > ASK_ABOVE).then(|| self.asked_down + interval)
+        let age = self.down_polled_at.since(down_since);
+        let interval = (age / POLL_AGE_DIVISOR).max(POLL_INTERVAL_MIN);
+        (self.rules.interval > POLL_ABOVE_INTERVAL).then(|| self.down_polled_at + interval)
     }
 
-    fn second_look(&mut self, voter: usize, count: u32, now: Time, effects: &mut Vec<Effect>) {
-        if self.voters[voter].can_be_asked() {
+    fn request_recheck(&mut self, voter: usize, count: u32, now: Time, effects: &mut Vec<Effect>) {
+        if self.voters[voter].is_available() {
             let nonce = self.next_nonce(now);
             effects.push(check_now(self.voters[voter].agent, nonce, count, SPACING));
         }
     }
 
     /// Requests checks from every agent that votes Down in a region that votes Down.
-    fn ask_down(&self, nonce: u64, count: u32, except: Option<AgentId>, effects: &mut Vec<Effect>) {
+    fn recheck_down_regions(
+        &self,
+        nonce: u64,
+        count: u32,
+        except: Option<AgentId>,
+        effects: &mut Vec<Effect>,
+    ) {
         for index in (0..self.regions.len()).filter(|&index| self.regions[index].is_down()) {
-            self.ask_down_at(index, nonce, count, except, effects);
+            self.recheck_down_agents(index, nonce, count, except, effects);
         }
     }
 
-    fn ask_down_at(
+    fn recheck_down_agents(
         &self,
         index: usize,
         nonce: u64,
@@ -259,15 +265,15 @@ impl MonitorState {
             .filter(|voter| voter.region_index() == Some(index))
         {
             let wanted = voter.vote == Some(Vote::Down) && Some(voter.agent) != except;
-            if wanted && voter.can_be_asked() {
+            if wanted && voter.is_available() {
                 effects.push(check_now(voter.agent, nonce, count, Duration::ZERO));
             }
         }
     }
 
     pub(super) fn next_nonce(&mut self, now: Time) -> u64 {
-        self.asks += 1;
-        identity::nonce(self.id, now, self.asks)
+        self.nonce_counter += 1;
+        identity::nonce(self.id, now, self.nonce_counter)
     }
 }
 

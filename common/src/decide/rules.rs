@@ -10,7 +10,7 @@ use crate::monitor::{Meaning, MonitorSpec, Severity};
 use crate::quorum::{Policy, Quorum};
 
 /// The upper limit of `correlation_window`.
-const TOGETHER_MAX: Duration = Duration::from_secs(600);
+const CORRELATION_WINDOW_MAX: Duration = Duration::from_secs(600);
 /// The time between the starts of consecutive requested checks.
 pub(super) const SPACING: Duration = Duration::from_secs(1);
 /// A round's allowance for transporting requests and results.
@@ -20,7 +20,7 @@ const ROUND_SLACK: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(super) struct Rules {
     pub(super) constants: Arc<Constants>,
-    pub(super) meaning: Meaning,
+    pub(super) check_hash: Meaning,
     pub(super) quorum: Quorum,
     pub(super) policy: Policy,
     pub(super) interval: Duration,
@@ -44,7 +44,7 @@ impl Rules {
             .expect("a specification is made only with a quorum that its regions can make");
         Self {
             constants,
-            meaning: spec.meaning(),
+            check_hash: spec.meaning(),
             quorum,
             policy: spec.quorum,
             interval: spec.interval,
@@ -68,17 +68,17 @@ impl Rules {
     }
 
     /// The longest gap between two regions turning Down for them to confirm each other.
-    pub(super) fn together(&self) -> Duration {
-        self.window().min(TOGETHER_MAX)
+    pub(super) fn correlation_window(&self) -> Duration {
+        self.window().min(CORRELATION_WINDOW_MAX)
     }
 
     /// How long an incident waits for an affected region that has no vote.
-    pub(super) fn silence(&self) -> Duration {
+    pub(super) fn silence_timeout(&self) -> Duration {
         self.window().max(self.constants.silence_min)
     }
 }
 
 /// The maximum duration of a round of `runs` checks.
-pub(super) fn round(timeout: Duration, runs: u32) -> Duration {
+pub(super) fn round_duration(timeout: Duration, runs: u32) -> Duration {
     (timeout + SPACING) * runs + ROUND_SLACK
 }

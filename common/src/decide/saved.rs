@@ -21,7 +21,7 @@ use crate::monitor::Monitor;
 use crate::time::Time;
 
 impl MonitorState {
-    pub(super) fn saved(&mut self, monitor: &Monitor, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn on_saved(&mut self, monitor: &Monitor, now: Time, effects: &mut Vec<Effect>) {
         self.facts = Facts::of(monitor);
         if let Some(incident) = &mut self.durable.incidents.open {
             let severity = severity_in(incident.scope, monitor.spec.severity);
@@ -34,7 +34,7 @@ impl MonitorState {
         }
         let rules = Rules::of(&monitor.spec, self.rules.constants.clone());
         let resumed = !monitor.paused && self.activity == Activity::Paused;
-        if resumed || rules.meaning != self.rules.meaning {
+        if resumed || rules.check_hash != self.rules.check_hash {
             self.forget_votes();
             self.votes_reset_at = Some(now);
         }
@@ -57,12 +57,12 @@ impl MonitorState {
         }
         self.assign(&monitor.spec.regions, now);
         self.close_if_reassigned(now, effects);
-        self.judge(now, effects);
+        self.evaluate(now, effects);
     }
 
-    pub(super) fn removed(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn on_removed(&mut self, now: Time, effects: &mut Vec<Effect>) {
         self.suspend(Activity::Removed, now, effects);
-        self.judge(now, effects);
+        self.evaluate(now, effects);
     }
 
     /// Sets the assigned regions, and keeps the state of those that remain.

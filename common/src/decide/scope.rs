@@ -18,9 +18,9 @@
 //!
 //! Manual actions, pauses and edits close incidents in [`super::manual`] and [`super::saved`].
 
-use super::evidence::Decided;
+use super::evidence::Decision;
 use super::region::RegionState;
-use super::times::dating;
+use super::times::onset_streak;
 use super::voter::{Streak, Vote};
 use super::{Effect, MonitorState};
 use crate::identity;
@@ -45,11 +45,11 @@ impl MonitorState {
         match self.scope() {
             None => self.try_open(now, effects),
             Some(Scope::Global) => {
-                self.name_confirmed();
+                self.add_affected_regions();
                 self.resolve_if_recovered(now, effects) || self.narrow_if_refuted(now, effects)
             }
             Some(Scope::Regional) => {
-                self.name_confirmed();
+                self.add_affected_regions();
                 self.widen_if_met(now, effects)
                     || self.resolve_if_recovered(now, effects)
                     || self.resolve_if_unobserved(now, effects)
@@ -72,15 +72,15 @@ impl MonitorState {
             return false;
         }
         if self.rules.quorum.is_met(self.count.deciding) {
-            let deciding = self.places(|region| region.confirmed);
+            let deciding = self.region_indexes(|region| region.confirmed);
             return self.open(Scope::Global, &deciding, now, effects);
         }
-        if !self.rules.quorum.is_heard(self.count.heard()) {
+        if !self.rules.quorum.is_heard(self.count.reporting()) {
             return false;
         }
         let lasting: Vec<usize> = (0..self.regions.len())
             .filter(|&index| {
-                let from = self.lasts_from(index);
+                let from = self.regional_due_at(index);
                 from.is_some_and(|at| self.regions[index].newest >= at)
             })
             .collect();
@@ -94,7 +94,7 @@ impl MonitorState {
         now: Time,
         effects: &mut Vec<Effect>,
     ) -> bool {
-        let Some(first) = dating(self.down_streaks(deciding, now)) else {
+        let Some(first) = onset_streak(self.down_streaks(deciding, now)) else {
             return false;
         };
         let Some(reason) = first.reason.as_deref().cloned() else {
@@ -107,11 +107,11 @@ impl MonitorState {
             .max(not_before)
             .min(now);
         let decided = match scope {
-            Scope::Global => Decided::OpenedGlobal,
-            Scope::Regional | Scope::System => Decided::OpenedRegional(deciding),
+            Scope::Global => Decision::OpenedGlobal,
+            Scope::Regional | Scope::System => Decision::OpenedRegional(deciding),
         };
         let evidence = self.evidence(&decided, now);
-        self.asked_down = now;
+        self.down_polled_at = now;
         self.refuted_since = None;
         let generation = self.durable.incidents.next_generation();
         let incident = Incident {
@@ -134,8 +134,8 @@ impl MonitorState {
     }
 
     /// Adds regions with a confirmed Down vote to the incident's affected regions.
-    fn name_confirmed(&mut self) {
-        let confirmed = self.places(|region| region.confirmed);
+    fn add_affected_regions(&mut self) {
+        let confirmed = self.region_indexes(|region| region.confirmed);
         let Some(incident) = &mut self.durable.incidents.open else {
             return;
         };
@@ -164,8 +164,8 @@ impl MonitorState {
         if let Some(pending) = &self.durable.pending {
             return pending.since;
         }
-        let confirmed = self.places(|region| region.confirmed).into_iter();
-        let began = confirmed.filter_map(|index| dating(self.down_streaks(&[index], now)));
+        let confirmed = self.region_indexes(|region| region.confirmed).into_iter();
+        let began = confirmed.filter_map(|index| onset_streak(self.down_streaks(&[index], now)));
         let mut began: Vec<Time> = began.map(|streak| streak.run_started).collect();
         began.sort_unstable();
         let last = usize::from(self.rules.quorum.required()).saturating_sub(1);
@@ -173,13 +173,13 @@ impl MonitorState {
     }
 
     pub(super) fn first_confirmed_failure(&self, now: Time) -> Option<Time> {
-        let confirmed = self.places(|region| region.confirmed);
-        dating(self.down_streaks(&confirmed, now)).map(|streak| streak.run_started)
+        let confirmed = self.region_indexes(|region| region.confirmed);
+        onset_streak(self.down_streaks(&confirmed, now)).map(|streak| streak.run_started)
     }
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         let quorum = self.rules.quorum;
-        let has_enough_votes = quorum.is_heard(self.count.heard());
+        let has_enough_votes = quorum.is_heard(self.count.reporting());
         let is_held = self.held_until().is_some_and(|until| now < until);
         if is_held || !has_enough_votes || !quorum.is_refuted(self.count.live_up) {
             self.refuted_since = None;
@@ -206,7 +206,7 @@ impl MonitorState {
             let named = incident.named.binary_search(&region.name).is_ok();
             region.is_down() || (named && !region.recovered)
         };
-        let named = self.regions_of(&self.places(is_unrecovered));
+        let named = self.regions_of(&self.region_indexes(is_unrecovered));
         if named.is_empty() {
             // The incident resolves as soon as a live result renews an Up vote from a summary.
             return false;
@@ -219,11 +219,11 @@ impl MonitorState {
     }
 
     fn resolve_if_recovered(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
-        if !self.all_up() || !self.named_all(|region| region.recovered) {
+        if !self.all_up() || !self.all_affected(|region| region.recovered) {
             return false;
         }
         let ended_at = self.up_since(now);
-        if self.hold_end(ended_at, now, effects) {
+        if self.hold_resolution(ended_at, now, effects) {
             return false;
         }
         let author = Author::default();
@@ -232,11 +232,12 @@ impl MonitorState {
     }
 
     fn resolve_if_unobserved(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
-        let given_up = |region: &RegionState| self.given_up_at(region).is_some_and(|at| at <= now);
-        if !self.all_up() || !self.named_all(|region| region.recovered || given_up(region)) {
+        let given_up =
+            |region: &RegionState| self.silence_deadline(region).is_some_and(|at| at <= now);
+        if !self.all_up() || !self.all_affected(|region| region.recovered || given_up(region)) {
             return false;
         }
-        if self.hold_end(now, now, effects) {
+        if self.hold_resolution(now, now, effects) {
             return false;
         }
         let ended_at = self.durable.flapping.held_since.unwrap_or(now);
@@ -246,9 +247,9 @@ impl MonitorState {
     }
 
     /// When to stop waiting for a region without a vote. `None` if it has recovered.
-    pub(super) fn given_up_at(&self, region: &RegionState) -> Option<Time> {
+    pub(super) fn silence_deadline(&self, region: &RegionState) -> Option<Time> {
         let silent = region.silent_since.filter(|_| !region.recovered)?;
-        Some(silent + self.rules.silence())
+        Some(silent + self.rules.silence_timeout())
     }
 
     /// Whether no region votes Down, and enough vote Up to resolve an incident.
@@ -257,7 +258,7 @@ impl MonitorState {
     }
 
     /// Whether the predicate holds for every affected region that is still assigned.
-    pub(super) fn named_all(&self, holds: impl Fn(&RegionState) -> bool) -> bool {
+    pub(super) fn all_affected(&self, holds: impl Fn(&RegionState) -> bool) -> bool {
         let Some(incident) = &self.durable.incidents.open else {
             return false;
         };
@@ -277,7 +278,7 @@ impl MonitorState {
         if self.durable.incidents.open.is_none() {
             return;
         }
-        let evidence = Some(self.evidence(&Decided::Closed(resolution), now));
+        let evidence = Some(self.evidence(&Decision::Closed(resolution), now));
         let incidents = &mut self.durable.incidents;
         let closed = incidents.close(resolution, ended_at, author, evidence, now);
         self.durable.recovered.clear();
@@ -298,8 +299,8 @@ impl MonitorState {
     /// Changes the incident's scope as of `since`. Widening clears the acknowledgment.
     fn rescope(&mut self, scope: Scope, since: Time, now: Time, effects: &mut Vec<Effect>) {
         let (kind, decided) = match scope {
-            Scope::Global | Scope::System => (TransitionKind::Widened, Decided::Widened),
-            Scope::Regional => (TransitionKind::Narrowed, Decided::Narrowed),
+            Scope::Global | Scope::System => (TransitionKind::Widened, Decision::Widened),
+            Scope::Regional => (TransitionKind::Narrowed, Decision::Narrowed),
         };
         self.update_reason(now);
         let evidence = Some(self.evidence(&decided, now));
@@ -321,7 +322,7 @@ impl MonitorState {
         }
     }
 
-    fn places(&self, holds: impl Fn(&RegionState) -> bool) -> Vec<usize> {
+    fn region_indexes(&self, holds: impl Fn(&RegionState) -> bool) -> Vec<usize> {
         let regions = self.regions.iter().enumerate();
         regions
             .filter(|(_, region)| holds(region))
@@ -368,6 +369,6 @@ impl MonitorState {
         let streaks = up
             .filter_map(|voter| voter.streak.as_ref())
             .filter(|streak| !streak.is_down());
-        dating(streaks).map(|streak| streak.run_started)
+        onset_streak(streaks).map(|streak| streak.run_started)
     }
 }

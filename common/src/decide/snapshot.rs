@@ -88,10 +88,12 @@ impl MonitorState {
                 };
             }
             Some(before) if before.is_failing() => false,
-            Some(_) | None if current.is_failing() => current.agent.run_length <= self.rules.failures,
+            Some(_) | None if current.is_failing() => {
+                current.agent.run_length <= self.rules.failures
+            }
             Some(_) | None => self
                 .streak_of(current)
-                .is_some_and(|streak| streak.other < Some(began)),
+                .is_some_and(|streak| streak.last_opposite < Some(began)),
         };
         match is_first_report {
             true => Change::Immediate,

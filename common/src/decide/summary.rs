@@ -16,7 +16,7 @@ use crate::vote::SummaryEntry;
 const AGE_SLACK: Duration = Duration::from_secs(1);
 
 impl MonitorState {
-    pub(super) fn summarised(
+    pub(super) fn on_summary(
         &mut self,
         agent: AgentId,
         entry: &SummaryEntry,
@@ -24,7 +24,7 @@ impl MonitorState {
         effects: &mut Vec<Effect>,
     ) {
         let usable = self.activity == Activity::Active
-            && entry.meaning == self.rules.meaning
+            && entry.meaning == self.rules.check_hash
             && entry.outcome.is_conclusive();
         let Some(voter) = self.voter_of(agent).filter(|_| usable) else {
             return;
@@ -35,7 +35,7 @@ impl MonitorState {
         let window = self.rules.window();
         let was_down = self.voters[voter].is_failing(now, window);
         if !self.is_known(voter, entry, now) {
-            let presumed = self.presumed(voter);
+            let presumed = self.presumed_vote(voter);
             self.voters[voter].restore(entry, now, &self.rules, presumed);
             self.last_checked_at = self.last_checked_at.max(Some(now - entry.age));
         } else if self.voters[voter].renewed {
@@ -44,15 +44,15 @@ impl MonitorState {
         let is_down = self.voters[voter].is_failing(now, window);
         let turned = is_down && !was_down;
         if turned && !self.is_known_down() {
-            self.suspect(voter, now - entry.age, None, now, effects);
+            self.confirm_failure(voter, now - entry.age, None, now, effects);
         }
         // If a region is failing, an incident may open before the next scheduled check, and
         // resolving it requires live votes.
         let needed = is_down || self.failing_since.is_some();
         if self.durable.incidents.open.is_some() || (needed && !turned) {
-            self.ask_renewal(voter, now, effects);
+            self.request_renewal(voter, now, effects);
         }
-        self.judge(now, effects);
+        self.evaluate(now, effects);
     }
 
     /// Whether the summary contains nothing newer than the recorded results.
@@ -66,7 +66,7 @@ impl MonitorState {
 
     /// The vote to assume if an agent's previous one is unknown: the vote that leaves the incident
     /// unchanged.
-    pub(super) fn presumed(&self, voter: usize) -> Vote {
+    pub(super) fn presumed_vote(&self, voter: usize) -> Vote {
         let region = &self.voters[voter].region;
         let incident = self.durable.incidents.open.as_ref();
         let named = incident.is_some_and(|i| i.named.binary_search(region).is_ok());

@@ -7,8 +7,13 @@
 use super::voter::Streak;
 
 /// The streak whose start marks the onset. `None` if there are no streaks.
-pub(super) fn dating<'a>(streaks: impl Iterator<Item = &'a Streak> + Clone) -> Option<&'a Streak> {
-    let last_opposite = streaks.clone().filter_map(|streak| streak.other).max();
+pub(super) fn onset_streak<'a>(
+    streaks: impl Iterator<Item = &'a Streak> + Clone,
+) -> Option<&'a Streak> {
+    let last_opposite = streaks
+        .clone()
+        .filter_map(|streak| streak.last_opposite)
+        .max();
     let later = streaks
         .clone()
         .filter(|streak| Some(streak.run_started) > last_opposite);

@@ -134,7 +134,9 @@ impl MonitorState {
     pub fn passed_at(&self, monitor: &Monitor) -> Option<Time> {
         let failed_at = self.incident()?.failing_since();
         let streaks = self.voters.iter().filter_map(|it| it.streak.as_ref());
-        let passed = streaks.filter(|it| it.is_down()).filter_map(|it| it.other);
+        let passed = streaks
+            .filter(|it| it.is_down())
+            .filter_map(|it| it.last_opposite);
         // A restart loses the results. A failed check in the previous interval would have started the incident.
         let presumed =
             Some(failed_at - monitor.spec.interval).filter(|at| *at >= monitor.updated_at);
@@ -186,9 +188,9 @@ impl MonitorState {
             return;
         };
         let progress = self.progress(checks, started, now);
-        let mut allowed = rules::round(self.rules.timeout, checks.count);
+        let mut allowed = rules::round_duration(self.rules.timeout, checks.count);
         if progress.has_failure && !self.is_known_down() {
-            allowed += rules::round(self.rules.timeout, self.rules.failures);
+            allowed += rules::round_duration(self.rules.timeout, self.rules.failures);
         }
         checks.deadline = checks.deadline.max(started + allowed);
         let cannot_open = self.incident().is_none() && self.down_at() >= Some(checks.deadline);
@@ -198,7 +200,7 @@ impl MonitorState {
             return;
         }
         for voter in &self.voters {
-            if !voter.can_be_asked() {
+            if !voter.is_available() {
                 // The agent gets the request again if it reconnects.
                 checks.requested.retain(|agent| *agent != voter.agent);
             } else if !checks.requested.contains(&voter.agent) {

@@ -182,7 +182,7 @@ impl MonitorState {
         let reason: Option<Reason> = match region.vote {
             Some(_) => latest_reason,
             None if region.abstains => {
-                let report = match (region.sees, latest_reason) {
+                let report = match (region.raw_vote, latest_reason) {
                     (None, _) => "nothing".to_owned(),
                     (Some(_), None) => "up".to_owned(),
                     (Some(_), Some(reason)) => reason.to_string(),
@@ -209,7 +209,7 @@ impl MonitorState {
     fn reason(&self, now: Time) -> String {
         let quorum = self.rules.quorum;
         let (required, assigned) = (quorum.required(), quorum.assigned());
-        let reporting = self.count.heard();
+        let reporting = self.count.reporting();
         if self.activity != Activity::Active {
             return String::new();
         }
@@ -226,7 +226,7 @@ impl MonitorState {
             let has_voted = self.voters.iter().any(|voter| voter.vote.is_some());
             return match (reporting, has_voted) {
                 (0, false) => self
-                    .lasting_obstacle()
+                    .persistent_error()
                     .map_or_else(|| "no votes yet".to_owned(), Reason::to_string),
                 _ => format!(
                     "{reporting} of {} reporting; {required} required",
@@ -238,7 +238,7 @@ impl MonitorState {
             return "resolved manually, and cannot alert until it has recovered".to_owned();
         }
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
-            let (since, until) = (clock(since), clock(until));
+            let (since, until) = (format_hour_minute(since), format_hour_minute(until));
             return format!(
                 "flapping: up since {since}; the incident resolves at {until} if the monitor \
                  stays up"
@@ -248,7 +248,7 @@ impl MonitorState {
             Some(since) => format!(
                 "{} of {assigned} regions failing since {} ({}); {required} required",
                 self.count.down,
-                clock(since),
+                format_hour_minute(since),
                 self.names(RegionState::is_down, ", "),
             ),
             None if self.status == Status::Degraded => self
@@ -260,7 +260,7 @@ impl MonitorState {
     }
 
     /// A failed domain lookup or proxy. Either can be permanent, unlike a missing first vote.
-    fn lasting_obstacle(&self) -> Option<&Reason> {
+    fn persistent_error(&self) -> Option<&Reason> {
         use ReasonCode::{DomainUnknown, ProxyFailed};
         let mut reasons = self
             .voters
@@ -288,7 +288,7 @@ impl MonitorState {
 }
 
 /// Formats a time as `HH:MM` in UTC.
-fn clock(at: Time) -> String {
+fn format_hour_minute(at: Time) -> String {
     let text = at.to_rfc3339();
     text.get(11..16).unwrap_or(&text).to_owned()
 }

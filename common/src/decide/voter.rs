@@ -22,7 +22,7 @@ use crate::trace::CheckTrace;
 use crate::vote::SummaryEntry;
 
 /// How long a disconnected agent's vote still counts.
-const LOST_COUNTS: Duration = Duration::from_secs(60);
+const DISCONNECT_GRACE: Duration = Duration::from_secs(60);
 
 /// The vote of an agent or a region.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -43,7 +43,7 @@ pub(super) struct Streak {
     pub(super) run_length: u32,
     pub(super) run_started: Time,
     /// The start of the last result with the opposite outcome.
-    pub(super) other: Option<Time>,
+    pub(super) last_opposite: Option<Time>,
 }
 
 impl Streak {
@@ -78,7 +78,7 @@ pub(super) struct Voter {
     /// The last reported certificate or domain expiry, and when it reaches the next threshold.
     pub(super) expiry: Option<Expiry>,
     pub(super) expiry_due: Time,
-    contrary: bool,
+    degraded_change_pending: bool,
     /// Why the latest result was inconclusive, if it was.
     pub(super) inconclusive: Option<Box<Reason>>,
     /// The agent that this one replaces. Cleared by the first vote.
@@ -107,7 +107,7 @@ impl Voter {
             was_critical: false,
             expiry: None,
             expiry_due: Time::EPOCH,
-            contrary: false,
+            degraded_change_pending: false,
             inconclusive: None,
             replaces: None,
             superseded: false,
@@ -143,7 +143,7 @@ impl Voter {
     }
 
     /// Whether checks can be requested from the agent.
-    pub(super) fn can_be_asked(&self) -> bool {
+    pub(super) fn is_available(&self) -> bool {
         self.assigned && self.lost.is_none() && self.region_index.is_some() && !self.rejects
     }
 
@@ -180,7 +180,10 @@ impl Voter {
         self.vote
             .filter(|_| !self.is_blind() && !self.superseded && !self.declines())?;
         let stale = self.streak.as_ref()?.started + window;
-        Some(self.lost.map_or(stale, |at| stale.min(at + LOST_COUNTS)))
+        Some(
+            self.lost
+                .map_or(stale, |at| stale.min(at + DISCONNECT_GRACE)),
+        )
     }
 
     /// The fast path for an Up result that only refreshes the vote, as nearly all do. Returns
@@ -193,7 +196,7 @@ impl Voter {
             && self.assigned
             && self.lost.is_none()
             && !self.degraded
-            && !self.contrary
+            && !self.degraded_change_pending
             && self.inconclusive.is_none();
         match &mut self.streak {
             Some(streak)
@@ -216,14 +219,16 @@ impl Voter {
     }
 
     /// Records a live conclusive result, which must be newer than the previous one.
-    pub(super) fn absorb(&mut self, result: &CheckResult, rules: &Rules) {
+    pub(super) fn record(&mut self, result: &CheckResult, rules: &Rules) {
         let (started, outcome) = (result.started, &result.outcome);
         let down = outcome.is_down();
         let was_up = self.is_known_up(started, rules);
         let (run_length, run_started, other) = match &self.streak {
-            Some(t) if t.is_down() == down => {
-                (t.run_length.saturating_add(1), t.run_started, t.other)
-            }
+            Some(t) if t.is_down() == down => (
+                t.run_length.saturating_add(1),
+                t.run_started,
+                t.last_opposite,
+            ),
             Some(t) => (1, started, Some(t.started)),
             None => (1, started, None),
         };
@@ -236,7 +241,7 @@ impl Voter {
             trace: result.trace.clone().or_else(from_observation),
             run_length,
             run_started,
-            other,
+            last_opposite: other,
         });
         self.inconclusive = None;
         self.note_degraded(outcome.kind() == OutcomeKind::Degraded);
@@ -271,7 +276,7 @@ impl Voter {
             trace: None,
             run_length: entry.run_length,
             run_started: (now - entry.run_age).min(started),
-            other: entry.other_age.map(|age| now - age),
+            last_opposite: entry.other_age.map(|age| now - age),
         };
         self.renewed = false;
         self.inconclusive = None;
@@ -294,7 +299,7 @@ impl Voter {
     /// Whether the agent has an Up vote that was still recent at `at`.
     fn is_known_up(&self, at: Time, rules: &Rules) -> bool {
         let streak = self.streak.as_ref();
-        let known = streak.is_some_and(|streak| at < streak.started + rules.silence());
+        let known = streak.is_some_and(|streak| at < streak.started + rules.silence_timeout());
         self.vote == Some(Vote::Up) && known
     }
 
@@ -311,7 +316,7 @@ impl Voter {
         if let Some(streak) = &mut self.streak {
             streak.started = streak.started.moved(by_millis);
             streak.run_started = streak.run_started.moved(by_millis);
-            streak.other = streak.other.map(|at| at.moved(by_millis));
+            streak.last_opposite = streak.last_opposite.map(|at| at.moved(by_millis));
         }
         self.lost = self.lost.map(|at| at.moved(by_millis));
         self.down_since = self.down_since.moved(by_millis);
@@ -332,9 +337,9 @@ impl Voter {
 
     fn note_degraded(&mut self, is_degraded: bool) {
         let differs = is_degraded != self.degraded;
-        if differs && self.contrary {
+        if differs && self.degraded_change_pending {
             self.degraded = is_degraded;
         }
-        self.contrary = differs && !self.contrary;
+        self.degraded_change_pending = differs && !self.degraded_change_pending;
     }
 }

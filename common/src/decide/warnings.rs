@@ -178,7 +178,7 @@ impl MonitorState {
     /// The earliest expiry among those that the connected agents reported last. A disconnected
     /// agent may have missed a renewal.
     pub(super) fn earliest_expiry(&self) -> Option<&Expiry> {
-        let connected = self.voters.iter().filter(|voter| voter.can_be_asked());
+        let connected = self.voters.iter().filter(|voter| voter.is_available());
         let seen = connected.filter_map(|voter| voter.expiry.as_ref());
         seen.min_by_key(|expiry| expiry.validity)
     }

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn where_all_are_lost_the_last_seen_hold_the_monitors() {
+    fn the_last_seen_agents_keep_the_monitors_if_all_are_disconnected() {
         let now = Time::from_secs(1000);
         let lost = |n, secs| Candidate {
             agent: agent(n),

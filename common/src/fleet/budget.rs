@@ -37,21 +37,21 @@ pub const HOSTS_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    left: f64,
+    tokens: f64,
     at: Duration,
 }
 
 impl Bucket {
     const fn full(rate: Rate, at: Duration) -> Self {
         Self {
-            left: rate.burst,
+            tokens: rate.burst,
             at,
         }
     }
 
     fn refill(&mut self, rate: Rate, now: Duration) {
         let gained = now.saturating_sub(self.at).as_secs_f64() * rate.per_second;
-        self.left = (self.left + gained).min(rate.burst);
+        self.tokens = (self.tokens + gained).min(rate.burst);
         self.at = now;
     }
 }
@@ -90,7 +90,7 @@ impl Budgets {
     /// goes into debt.
     pub fn take(&mut self, agent: AgentId, host: &str, runs: u32, now: Duration) -> bool {
         let runs = f64::from(runs);
-        self.make_room(now);
+        self.evict_full_buckets(now);
         let agent_bucket = self
             .agents
             .entry(agent)
@@ -101,13 +101,13 @@ impl Budgets {
             .entry((agent, host.into()))
             .or_insert_with(|| Bucket::full(self.per_host, now));
         host_bucket.refill(self.per_host, now);
-        let is_short = |bucket: &Bucket, rate: Rate| bucket.left < runs.min(rate.burst);
+        let is_short = |bucket: &Bucket, rate: Rate| bucket.tokens < runs.min(rate.burst);
         if is_short(agent_bucket, self.per_agent) || is_short(host_bucket, self.per_host) {
             self.refused += 1;
             return false;
         }
-        agent_bucket.left -= runs;
-        host_bucket.left -= runs;
+        agent_bucket.tokens -= runs;
+        host_bucket.tokens -= runs;
         true
     }
 
@@ -123,14 +123,14 @@ impl Budgets {
         self.refused
     }
 
-    fn make_room(&mut self, now: Duration) {
+    fn evict_full_buckets(&mut self, now: Duration) {
         if self.hosts.len() < HOSTS_MAX {
             return;
         }
         let rate = self.per_host;
         self.hosts.retain(|_, bucket| {
             bucket.refill(rate, now);
-            bucket.left < rate.burst
+            bucket.tokens < rate.burst
         });
     }
 }
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_asked_ten_times_at_once_and_twice_a_second_then() {
+    fn the_host_limit_is_a_burst_of_ten_and_two_per_second() {
         let mut budgets = Budgets::default();
         let granted = |b: &mut Budgets, now| {
             (0..30)
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_is_asked_fifty_times_at_once_over_all_hosts() {
+    fn the_agent_limit_is_a_burst_of_fifty_across_hosts() {
         let mut budgets = Budgets::default();
         let granted = (0..200)
             .filter(|n| budgets.take(agent(1), &format!("h{n}"), 1, Duration::ZERO))
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_takes_nothing() {
+    fn a_rejected_request_consumes_no_tokens() {
         let mut budgets = Budgets::default();
         assert!(budgets.take(agent(1), "a", 4, Duration::ZERO));
         assert!(!budgets.take(agent(1), "a", 7, Duration::ZERO));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_monitor_that_asks_for_more_runs_than_a_bucket_holds_gets_them_and_pays_later() {
+    fn a_full_bucket_grants_an_oversized_request_and_goes_into_debt() {
         let mut budgets = Budgets::default();
         assert!(budgets.take(agent(1), "a", 15, Duration::ZERO));
         assert!(!budgets.take(agent(1), "a", 1, Duration::from_secs(2)));

@@ -33,24 +33,22 @@ pub enum Effect {
         since: Time,
     },
     /// An agent has connected, or no monitors remain: resolve the incident.
-    Back {
-        region: Region,
-    },
+    Back { region: Region },
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct RegionPresence {
     agents: u32,
     monitors: u32,
     empty_since: Option<Time>,
-    said: bool,
+    is_reported: bool,
 }
 
 /// Tracks which regions have connected agents.
 #[derive(Debug)]
 pub struct Presence {
-    quiet_until: Time,
-    regions: BTreeMap<Region, Seen>,
+    warm_up_end: Time,
+    regions: BTreeMap<Region, RegionPresence>,
 }
 
 impl Presence {
@@ -60,22 +58,22 @@ impl Presence {
         let known = |region| {
             (
                 region,
-                Seen {
+                RegionPresence {
                     empty_since: Some(now),
-                    said: true,
-                    ..Seen::default()
+                    is_reported: true,
+                    ..RegionPresence::default()
                 },
             )
         };
         Self {
-            quiet_until: now + WARM_UP,
+            warm_up_end: now + WARM_UP,
             regions: reported.into_iter().map(known).collect(),
         }
     }
 
     /// Shifts all timestamps after a wall clock step, so that no region is reported early.
     pub fn clock_set(&mut self, by_millis: i64) {
-        self.quiet_until = self.quiet_until.moved(by_millis);
+        self.warm_up_end = self.warm_up_end.moved(by_millis);
         for state in self.regions.values_mut() {
             state.empty_since = state.empty_since.map(|at| at.moved(by_millis));
         }
@@ -100,18 +98,20 @@ impl Presence {
     pub fn due(&mut self, now: Time) -> Vec<Effect> {
         let mut effects = Vec::new();
         for (region, state) in &mut self.regions {
-            let is_warming_up = now < self.quiet_until;
+            let is_warming_up = now < self.warm_up_end;
             let since = state.empty_since.filter(|_| state.monitors > 0);
             match since {
-                Some(since) if !state.said && !is_warming_up && now.since(since) >= LOST_AFTER => {
-                    state.said = true;
+                Some(since)
+                    if !state.is_reported && !is_warming_up && now.since(since) >= LOST_AFTER =>
+                {
+                    state.is_reported = true;
                     effects.push(Effect::Lost {
                         region: region.clone(),
                         since,
                     });
                 }
-                None if state.said && (state.agents > 0 || !is_warming_up) => {
-                    state.said = false;
+                None if state.is_reported && (state.agents > 0 || !is_warming_up) => {
+                    state.is_reported = false;
                     effects.push(Effect::Back {
                         region: region.clone(),
                     });
@@ -125,11 +125,11 @@ impl Presence {
     /// When to call `due` next.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        let deadline = |state: &Seen| {
+        let deadline = |state: &RegionPresence| {
             let since = state
                 .empty_since
-                .filter(|_| state.monitors > 0 && !state.said)?;
-            Some((since + LOST_AFTER).max(self.quiet_until))
+                .filter(|_| state.monitors > 0 && !state.is_reported)?;
+            Some((since + LOST_AFTER).max(self.warm_up_end))
         };
         self.regions.values().filter_map(deadline).min()
     }
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_reconnect_says_nothing() {
+    fn a_brief_disconnection_is_not_reported() {
         let mut presence = running();
         presence.on(&east(), Input::Agents(0), at(1000));
         assert!(presence.on(&east(), Input::Agents(1), at(1050)).is_empty());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_loses_no_region_early_nor_late() {
+    fn a_clock_step_does_not_change_when_a_region_is_lost() {
         for by in [-600, 600] {
             let mut presence = running();
             presence.on(&east(), Input::Agents(0), at(1000));
@@ -191,14 +191,14 @@ mod tests {
     }
 
     #[test]
-    fn a_region_without_monitors_is_not_missed() {
+    fn a_region_without_monitors_is_not_reported() {
         let mut presence = Presence::new(at(0), []);
         presence.on(&east(), Input::Agents(0), at(1));
         assert!(presence.due(at(1000)).is_empty());
     }
 
     #[test]
-    fn a_start_waits_for_the_agents_before_it_speaks() {
+    fn nothing_is_reported_during_the_warm_up() {
         let mut presence = Presence::new(at(0), []);
         presence.on(&east(), Input::Monitors(5), at(0));
         assert!(presence.due(at(89)).is_empty());
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incident_from_before_a_restart_is_not_told_twice() {
+    fn an_open_incident_is_not_reported_again_after_a_restart() {
         let mut presence = Presence::new(at(0), [east()]);
         presence.on(&east(), Input::Monitors(5), at(0));
         assert!(presence.due(at(1000)).is_empty());

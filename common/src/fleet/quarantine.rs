@@ -15,7 +15,7 @@ use crate::name::Region;
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
 
-const SURE_AFTER: Duration = Duration::from_secs(60);
+const CONNECTIVITY_KNOWN_AFTER: Duration = Duration::from_secs(60);
 
 /// The thresholds for starting and ending a quarantine.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -84,7 +84,7 @@ impl Sight {
             .any(|fault| fault.code == ReasonCode::AgentBlind)
         {
             Self::Blind
-        } else if connected < SURE_AFTER {
+        } else if connected < CONNECTIVITY_KNOWN_AFTER {
             Self::Unsure
         } else {
             Self::Sees
@@ -129,7 +129,7 @@ enum Trust {
 struct RegionState {
     trust: Trust,
     blind_since: Option<Duration>,
-    calm_since: Option<Duration>,
+    healthy_since: Option<Duration>,
 }
 
 /// Tracks which regions are quarantined or blind.
@@ -229,13 +229,13 @@ impl RegionState {
         now: Duration,
     ) -> Option<Effect> {
         // A region without agents has no failures, but that does not make it healthy.
-        let is_healthy =
-            observed.sight.is_some() && observed.failures.len() * 100 < observed.monitors * limits.end_percent;
-        self.calm_since = is_healthy.then(|| self.calm_since.unwrap_or(now));
+        let is_healthy = observed.sight.is_some()
+            && observed.failures.len() * 100 < observed.monitors * limits.end_percent;
+        self.healthy_since = is_healthy.then(|| self.healthy_since.unwrap_or(now));
         self.blind_since =
             (observed.sight == Some(Sight::Blind)).then(|| self.blind_since.unwrap_or(now));
         let is_over = self
-            .calm_since
+            .healthy_since
             .is_some_and(|since| now >= since + limits.end_after);
         let blind_for = self.blind_since.map(|since| now.saturating_sub(since));
         let may_begin = is_within_limit && matches!(self.trust, Trust::Trusted | Trust::Blind);
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn it_takes_more_than_30_percent_5_monitors_and_3_hosts_within_a_minute() {
+    fn quarantine_requires_over_30_percent_5_monitors_and_3_hosts_within_a_minute() {
         let begins = |mut observed| fail_together(&mut observed, &Thresholds::default());
         assert!(begins(failing(5, 16, 3, 15)));
         assert!(!begins(failing(5, 16, 3, 16)));
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_three_regions_at_most_and_until_five_minutes_below_10_percent() {
+    fn quarantine_covers_one_in_three_regions_and_ends_after_five_minutes_below_10_percent() {
         let regions = ["ap", "eu", "us"].map(|name| Region::parse(name).unwrap());
         let mut quarantine = Quarantine::new(Thresholds::default(), [].iter());
         let mut look = |at, counts: [i64; 3]| {

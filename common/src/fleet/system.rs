@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn each_generation_has_an_id_of_its_own() {
+    fn each_generation_has_a_distinct_id() {
         let epoch = Epoch::from_bytes([1; 16]);
         let id = |n| system_incident_id(epoch, "region_lost:us-east", n);
         assert_eq!(id(1), id(1));

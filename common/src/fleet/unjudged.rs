@@ -46,7 +46,8 @@ pub fn lacks_agents(view: &View, has_agent: impl Fn(&Region) -> bool) -> bool {
 #[must_use]
 pub fn is_blind_in(view: &View, region: &Region) -> bool {
     let region_view = view.regions.iter().find(|r| r.region == *region);
-    region_view.and_then(|r| r.reason.as_ref())
+    region_view
+        .and_then(|r| r.reason.as_ref())
         .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
 }
 
@@ -152,15 +153,15 @@ pub struct Watch {
     /// The monitors that lack agents for a quorum and are down in their other regions.
     pub outages: outages::Outages,
     started: Time,
-    lacking: BTreeMap<MonitorId, Lacking>,
+    lacking: BTreeMap<MonitorId, MissingVerdict>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Lacking {
+struct MissingVerdict {
     since: Time,
     /// When the reporting delay elapsed. The monitor then stays listed until it has a verdict, even
     /// if its agent reconnects and has not yet repeated the reason.
-    joined: Option<Time>,
+    listed_at: Option<Time>,
 }
 
 impl Watch {
@@ -179,7 +180,7 @@ impl Watch {
         self.started = self.started.moved(by_millis);
         for lacking in self.lacking.values_mut() {
             lacking.since = lacking.since.moved(by_millis);
-            lacking.joined = lacking.joined.map(|at| at.moved(by_millis));
+            lacking.listed_at = lacking.listed_at.map(|at| at.moved(by_millis));
         }
     }
 
@@ -189,14 +190,16 @@ impl Watch {
             .retain(|monitor, _| found.contains_key(monitor));
         let mut reportable = Vec::new();
         for (&monitor, entry) in found {
-            let fresh = Lacking {
+            let fresh = MissingVerdict {
                 since: now,
-                joined: None,
+                listed_at: None,
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
             let report_at = lacking.since + entry.told_after;
-            lacking.joined = lacking.joined.or((report_at <= now).then_some(report_at));
-            if let Some(joined) = lacking.joined {
+            lacking.listed_at = lacking
+                .listed_at
+                .or((report_at <= now).then_some(report_at));
+            if let Some(joined) = lacking.listed_at {
                 // A monitor without a verdict at startup may have been reported before the restart.
                 let from_start = lacking.since < self.started + WARM_UP;
                 let joined = if from_start { Time::EPOCH } else { joined };
@@ -214,7 +217,10 @@ impl Watch {
             };
         };
         let since = reportable.iter().map(|(_, since, _)| *since).min();
-        let mut affected: Vec<_> = reportable.iter().map(|(entry, ..)| entry.name.clone()).collect();
+        let mut affected: Vec<_> = reportable
+            .iter()
+            .map(|(entry, ..)| entry.name.clone())
+            .collect();
         affected.sort_unstable();
         let cause = Cause {
             code: ReasonCode::MonitorsUnjudged,
@@ -320,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_lacks_agents_belongs_to_the_lost_region() {
+    fn a_monitor_that_only_lacks_agents_is_not_reported() {
         let view = unknown(vec![
             region("ap-south", Standing::Passing, None),
             region("eu-west", Standing::Abstaining, silent_resolver()),
@@ -344,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn blindness_explains_no_vote_that_is_missing_for_another_reason() {
+    fn other_missing_votes_are_not_attributed_to_a_blind_region() {
         let silent = |id, code| region(id, Standing::Abstaining, Some(Reason::new(code, "")));
         let view = unknown(vec![
             silent("ap-south", ReasonCode::AgentBlind),
@@ -356,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn results_that_may_be_on_their_way_are_waited_for() {
+    fn outstanding_results_extend_the_reporting_delay() {
         let before = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
         let view = unknown(vec![
             region("eu-west", Standing::Stale, Some(before)),
@@ -369,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_that_refuses_a_monitor_speaks_for_its_region_unless_another_one_votes() {
+    fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
         let reject = Reject {
             monitor: MonitorId::from_bytes([1; 16]),
             why: RejectWhy::AddressDenied,
@@ -389,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn monitors_that_nobody_can_judge_for_five_minutes_are_told_together() {
+    fn monitors_without_a_verdict_for_five_minutes_are_reported_together() {
         let mut watch = Watch::new(at(0));
         let api = found(&[(1, "api", "the resolver does not answer")]);
         let both = found(&[
@@ -419,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_that_comes_back_without_a_word_changes_nothing() {
+    fn a_reconnect_without_results_keeps_the_monitor_listed() {
         let mut watch = Watch::new(at(0));
         let mut api = found(&[(1, "api", "10.0.0.7 is private")]);
         watch.on(&api, at(1000));
@@ -435,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_neither_closes_nor_repeats_what_was_told() {
+    fn a_restart_neither_resolves_nor_repeats_the_incident() {
         let mut watch = Watch::new(at(0));
         let api = found(&[(1, "api", "the resolver does not answer")]);
         assert_eq!(watch.on(&found(&[]), at(1)), Report::Same);
@@ -447,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_list_stays_a_line() {
+    fn a_long_summary_is_abbreviated() {
         let names: Vec<_> = (0..200).map(|n| format!("monitor-{n:03}")).collect();
         let reasons: Vec<_> = (0..10).map(|n| format!("{n}{}", "x".repeat(300))).collect();
         let many = names.iter().enumerate().map(|(n, name)| Unjudged {

@@ -17,7 +17,7 @@ pub const GAP_MAX: Duration = Duration::from_secs(6);
 /// A larger backward difference is a clock step rather than drift.
 pub const SET_BACK_MIN: Duration = Duration::from_secs(1);
 /// How long the server must stay below its connection limit, so that queued pings have been read.
-const FREE_FOR: Duration = Duration::from_secs(1);
+const BACKLOG_DRAIN_TIME: Duration = Duration::from_secs(1);
 
 /// Whether the servers can accept pings.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -67,7 +67,9 @@ impl Availability {
         if intake == Intake::Full {
             self.last_full = Some(monotonic);
         }
-        let was_full = self.last_full.is_some_and(|at| since(at) < FREE_FOR);
+        let was_full = self
+            .last_full
+            .is_some_and(|at| since(at) < BACKLOG_DRAIN_TIME);
         self.intake = match was_full && intake == Intake::Open {
             true => Intake::Full,
             false => intake,

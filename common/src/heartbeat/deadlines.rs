@@ -21,7 +21,7 @@ use crate::time::Time;
 /// The delay between finding an expired deadline and firing it, in which queued pings are read.
 pub const FIRES_AFTER: Duration = Duration::from_secs(1);
 /// The additional delay if other coordinators may be forwarding pings.
-const FORWARDING: Duration = Duration::from_secs(2);
+const FORWARDING_DELAY: Duration = Duration::from_secs(2);
 
 /// A deadline that is ready to fire.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -39,14 +39,14 @@ pub struct Due {
 pub struct Deadlines {
     /// The heartbeats, ordered by `check_at`.
     ordered: BTreeSet<(Time, MonitorId)>,
-    of: HashMap<MonitorId, Entry>,
+    entries: HashMap<MonitorId, Entry>,
     forwarding: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     deadline: Time,
-    look: Time,
+    check_at: Time,
     found: Option<Time>,
     read_by: Option<Time>,
 }
@@ -59,28 +59,28 @@ impl Deadlines {
 
     /// Sets whether other coordinators may forward pings.
     pub fn set_forwarded(&mut self, is_forwarded: bool) {
-        self.forwarding = FORWARDING * u32::from(is_forwarded);
+        self.forwarding = FORWARDING_DELAY * u32::from(is_forwarded);
     }
 
     /// Replaces a heartbeat's deadline, or removes it if `at` is `None`.
     pub fn set(&mut self, heartbeat: MonitorId, at: Option<Time>) {
-        let previous = self.of.get(&heartbeat).copied();
+        let previous = self.entries.get(&heartbeat).copied();
         if previous.map(|entry| entry.deadline) == at {
             return;
         }
         if let Some(previous) = previous {
-            self.ordered.remove(&(previous.look, heartbeat));
-            self.of.remove(&heartbeat);
+            self.ordered.remove(&(previous.check_at, heartbeat));
+            self.entries.remove(&heartbeat);
         }
         if let Some(deadline) = at {
             self.ordered.insert((deadline, heartbeat));
             let entry = Entry {
                 deadline,
-                look: deadline,
+                check_at: deadline,
                 found: None,
                 read_by: None,
             };
-            self.of.insert(heartbeat, entry);
+            self.entries.insert(heartbeat, entry);
         }
     }
 
@@ -88,8 +88,11 @@ impl Deadlines {
     /// same millisecond as its deadline is on time.
     pub fn due(&mut self, now: Time) -> Option<Due> {
         loop {
-            let (_, heartbeat) = *self.ordered.first().filter(|(check_at, _)| *check_at < now)?;
-            let entry = self.of.get_mut(&heartbeat)?;
+            let (_, heartbeat) = *self
+                .ordered
+                .first()
+                .filter(|(check_at, _)| *check_at < now)?;
+            let entry = self.entries.get_mut(&heartbeat)?;
             if let Some(found) = entry.found {
                 let read_by = *entry.read_by.get_or_insert(now);
                 return Some(Due {
@@ -105,9 +108,9 @@ impl Deadlines {
 
     /// Postpones the firing of a heartbeat's deadline until `at`.
     pub fn look_again(&mut self, heartbeat: MonitorId, at: Time) {
-        if let Some(entry) = self.of.get_mut(&heartbeat) {
-            self.ordered.remove(&(entry.look, heartbeat));
-            entry.look = at;
+        if let Some(entry) = self.entries.get_mut(&heartbeat) {
+            self.ordered.remove(&(entry.check_at, heartbeat));
+            entry.check_at = at;
             self.ordered.insert((at, heartbeat));
         }
     }

@@ -48,8 +48,8 @@ impl HeartbeatDraft {
         let mut problems = Problems::none();
         let name = common::name(self.name.as_ref(), "a heartbeat", &mut problems);
         let schedule = self.check_schedule(&mut problems);
-        let grace = check_span("grace", self.grace, &mut problems);
-        let max_run = check_span("max_run", self.max_run, &mut problems);
+        let grace = check_duration("grace", self.grace, &mut problems);
+        let max_run = check_duration("max_run", self.max_run, &mut problems);
         let max_run = max_run.filter(|span| !span.is_zero());
         let severity = common::severity(self.severity.as_ref(), &mut problems);
         let labels = common::labels(self.labels.as_ref(), &mut problems);
@@ -98,7 +98,7 @@ impl HeartbeatDraft {
                         "remove `tz`, or use `cron` instead of `every`",
                     );
                 }
-                let every = check_span("every", Some(every), problems)?;
+                let every = check_duration("every", Some(every), problems)?;
                 if every < EVERY_MIN {
                     let message = format!("{} is too short", duration::format(every));
                     let min = duration::format(EVERY_MIN);
@@ -145,7 +145,7 @@ impl HeartbeatDraft {
 }
 
 /// Checks a duration against the maximum, and truncates it to milliseconds.
-fn check_span(
+fn check_duration(
     field: &'static str,
     value: Option<Duration>,
     problems: &mut Problems,

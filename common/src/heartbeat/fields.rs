@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn an_edit_is_said_by_field() {
+    fn an_edit_is_diffed_by_field() {
         let after = HeartbeatDraft {
             max_run: Some(Duration::from_secs(7200)),
             post_only: Some(true),
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn another_sort_of_schedule_names_both_sorts() {
+    fn changing_the_schedule_type_lists_the_fields_of_both() {
         let cron = HeartbeatDraft {
             every: None,
             cron: Some("0 2 * * *".to_owned()),

@@ -26,15 +26,15 @@ use crate::time::Time;
 #[derive(Debug)]
 pub struct PingGroup<B> {
     /// In application order. `None` if a later ping has taken over the record.
-    places: Vec<Option<(Ping, B)>>,
+    entries: Vec<Option<(Ping, B)>>,
     /// The heartbeats that exceed the rate limit.
-    fast: HashMap<MonitorId, Fast>,
+    throttled: HashMap<MonitorId, Throttled>,
     sharing: u64,
 }
 
 /// The batch's state for a heartbeat whose pings are being aggregated.
 #[derive(Debug)]
-struct Fast {
+struct Throttled {
     /// The number of each shared record, and its index in `entries`.
     shared: Vec<(u64, usize)>,
     runs: Runs,
@@ -43,8 +43,8 @@ struct Fast {
 impl<B> Default for PingGroup<B> {
     fn default() -> Self {
         Self {
-            places: Vec::new(),
-            fast: HashMap::new(),
+            entries: Vec::new(),
+            throttled: HashMap::new(),
             sharing: 0,
         }
     }
@@ -55,20 +55,22 @@ impl<B: Default> PingGroup<B> {
     pub fn enter(&mut self, state: &mut HeartbeatState, mut ping: Ping, payload: B) {
         let id = ping.heartbeat;
         if state.number(&mut ping) {
-            if let Some(throttled) = self.fast.get_mut(&id) {
-                throttled.runs.go_on(&ping);
+            if let Some(throttled) = self.throttled.get_mut(&id) {
+                throttled.runs.apply(&ping);
             }
-            self.places.push(Some((ping, payload)));
+            self.entries.push(Some((ping, payload)));
             return;
         }
-        let Self { places: entries, fast: throttled, .. } = self;
-        let throttled = throttled.entry(id).or_insert_with(|| Fast {
+        let Self {
+            entries, throttled, ..
+        } = self;
+        let throttled = throttled.entry(id).or_insert_with(|| Throttled {
             shared: Vec::new(),
             runs: Runs::of(state, entries.iter().flatten().map(|(ping, _)| ping)),
         });
-        if throttled.runs.knows(&ping) {
+        if throttled.runs.affects_open_run(&ping) {
             state.number_anyway(&mut ping);
-            throttled.runs.go_on(&ping);
+            throttled.runs.apply(&ping);
             entries.push(Some((ping, payload)));
             return;
         }
@@ -85,7 +87,7 @@ impl<B: Default> PingGroup<B> {
 
     /// The records to store and then apply, in order, with sequence numbers above `after`.
     pub fn rows(self, after: u64) -> impl Iterator<Item = (Ping, B)> {
-        let rows = self.places.into_iter().flatten();
+        let rows = self.entries.into_iter().flatten();
         rows.zip(after + 1..).map(|((mut ping, payload), seq)| {
             ping.seq = seq;
             (ping, payload)
@@ -93,7 +95,7 @@ impl<B: Default> PingGroup<B> {
     }
 }
 
-impl Fast {
+impl Throttled {
     fn share<B: Default>(&mut self, entries: &mut Vec<Option<(Ping, B)>>, ping: Ping) {
         let end = entries.len();
         let known = self.shared.iter_mut().find(|(n, _)| *n == ping.n);
@@ -142,13 +144,13 @@ impl Runs {
         };
         let id = state.heartbeat().id;
         for ping in group.filter(|ping| ping.heartbeat == id && !ping.shared) {
-            runs.go_on(ping);
+            runs.apply(ping);
         }
         runs
     }
 
     /// Whether a ping ends or restarts an open run.
-    fn knows(&self, ping: &Ping) -> bool {
+    fn affects_open_run(&self, ping: &Ping) -> bool {
         let known = self.open.iter().find(|(rid, _)| *rid == ping.rid);
         known.is_some_and(|(_, began)| match ping.signal {
             Signal::Log => false,
@@ -158,7 +160,7 @@ impl Runs {
     }
 
     /// Applies a ping that has its own record.
-    fn go_on(&mut self, ping: &Ping) {
+    fn apply(&mut self, ping: &Ping) {
         let known = self.open.iter().position(|(rid, _)| *rid == ping.rid);
         if ping.signal == Signal::Log || is_late_start(&mut self.early_ends, ping, known.is_some())
         {

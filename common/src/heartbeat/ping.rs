@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_part_of_a_url_says_what_a_ping_means() {
+    fn the_last_path_segment_selects_the_signal() {
         let read = Signal::of_path;
         assert_eq!(read(""), Some(Signal::Success));
         assert_eq!(read("start"), Some(Signal::Start));
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_id_is_short_and_plain() {
+    fn run_ids_are_limited_in_length_and_characters() {
         assert!(is_rid("0192d3c1-7f2a-7c3e-9a55-0242ac120002") && is_rid("job_1.2"));
         assert!(!is_rid("") && !is_rid("a b") && !is_rid(&"x".repeat(65)));
     }

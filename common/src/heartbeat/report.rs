@@ -68,34 +68,34 @@ const WORDS: [(&str, Signal); 32] = [
 ];
 
 /// Each parameter's name and type, and whether it also counts in a body.
-const PARAMETERS: [(&str, Says, bool); 14] = [
-    ("status", Says::State, true),
-    ("state", Says::State, true),
-    ("exit_code", Says::ExitCode, true),
-    ("exitcode", Says::ExitCode, true),
-    ("exit_status", Says::ExitCode, true),
-    ("status_code", Says::ExitCode, false),
-    ("s", Says::ExitCode, false),
-    ("success", Says::Success, true),
-    ("rid", Says::Run, true),
-    ("series", Says::Run, true),
-    ("check_in_id", Says::Run, true),
-    ("msg", Says::Message, true),
-    ("message", Says::Message, true),
-    ("m", Says::Message, false),
+const PARAMETERS: [(&str, ParameterKind, bool); 14] = [
+    ("status", ParameterKind::State, true),
+    ("state", ParameterKind::State, true),
+    ("exit_code", ParameterKind::ExitCode, true),
+    ("exitcode", ParameterKind::ExitCode, true),
+    ("exit_status", ParameterKind::ExitCode, true),
+    ("status_code", ParameterKind::ExitCode, false),
+    ("s", ParameterKind::ExitCode, false),
+    ("success", ParameterKind::Success, true),
+    ("rid", ParameterKind::Run, true),
+    ("series", ParameterKind::Run, true),
+    ("check_in_id", ParameterKind::Run, true),
+    ("msg", ParameterKind::Message, true),
+    ("message", ParameterKind::Message, true),
+    ("m", ParameterKind::Message, false),
 ];
 
 /// How many bytes at each end of an incomplete JSON object are searched for parameters.
 const JSON_END_MAX: usize = 2_000;
 /// An object in which Honeybadger's clients put their parameters.
-const WRAPPED: &str = "check_in";
+const WRAPPER_KEY: &str = "check_in";
 /// The default message in Uptime Kuma's ping URLs, which adds nothing to `status`.
-const NO_MESSAGE: &str = "ok";
+const KUMA_DEFAULT_MESSAGE: &str = "ok";
 /// The exit code parameter of Dead Man's Snitch, where an empty value means success.
 const MAY_BE_EMPTY: &str = "s";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Says {
+enum ParameterKind {
     /// A status word.
     State,
     ExitCode,
@@ -107,9 +107,9 @@ enum Says {
     Message,
 }
 
-impl Says {
+impl ParameterKind {
     /// Whether the parameter determines the ping's signal.
-    const fn is_how(self) -> bool {
+    const fn is_signal(self) -> bool {
         matches!(self, Self::State | Self::ExitCode | Self::Success)
     }
 }
@@ -133,9 +133,15 @@ pub struct Unclear(Cause);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cause {
     /// A parameter has an invalid value.
-    Value { name: &'static str, says: Says },
+    Value {
+        name: &'static str,
+        kind: ParameterKind,
+    },
     /// A parameter has no value.
-    Empty { name: &'static str, says: Says },
+    Empty {
+        name: &'static str,
+        kind: ParameterKind,
+    },
     /// The body is invalid JSON.
     Json,
 }
@@ -147,7 +153,7 @@ impl Unclear {
         matches!(
             self.0,
             Cause::Value {
-                says: Says::Run,
+                kind: ParameterKind::Run,
                 ..
             }
         )
@@ -158,18 +164,20 @@ impl fmt::Display for Unclear {
     /// The warning with the valid values, which follows `OK; ` in the response.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (problem, kind) = match self.0 {
-            Cause::Value { name, says: kind } => (format!("ignored invalid {name}"), kind),
-            Cause::Empty { name, says: kind } => {
+            Cause::Value { name, kind } => (format!("ignored invalid {name}"), kind),
+            Cause::Empty { name, kind } => {
                 let problem = format!("ignored empty {name} (possibly an unset variable)");
                 (problem, kind)
             }
             Cause::Json => return f.write_str("ignored the parameters in the body: invalid JSON"),
         };
         let expected = match kind {
-            Says::State => "up, down or start",
-            Says::ExitCode => "an integer",
-            Says::Success => "true or false",
-            Says::Run | Says::Message => "1 to 64 characters from A-Z a-z 0-9 . _ -",
+            ParameterKind::State => "up, down or start",
+            ParameterKind::ExitCode => "an integer",
+            ParameterKind::Success => "true or false",
+            ParameterKind::Run | ParameterKind::Message => {
+                "1 to 64 characters from A-Z a-z 0-9 . _ -"
+            }
         };
         write!(f, "{problem}: use {expected}")
     }
@@ -183,7 +191,7 @@ impl Report {
         for (name, value) in form_urlencoded::parse(query.as_bytes()) {
             // A URL copied from HTML source has `&amp;` between its parameters.
             let name = name.strip_prefix("amp;").unwrap_or(&name);
-            report.take(name, &value, false);
+            report.read_parameter(name, &value, false);
         }
         report
     }
@@ -218,23 +226,23 @@ impl Report {
         // text.
         let is_declared_json = content_type.contains("json");
         if text.starts_with('{') || is_declared_json {
-            if !report.take_json(text) {
+            if !report.read_json(text) {
                 // The middle of a long body may be missing.
                 if body.len() >= BODY_KEPT_MAX {
-                    report.take_json_ends(text);
+                    report.read_json_ends(text);
                 } else if is_broken_json(text)
-                    && (names_a_state(text, ':') || is_declared_json && names_a_state(text, '='))
+                    && (has_status_key(text, ':') || is_declared_json && has_status_key(text, '='))
                 {
-                    report.note(Unclear(Cause::Json));
+                    report.add_warning(Unclear(Cause::Json));
                 }
             }
         } else if content_type.starts_with("application/x-www-form-urlencoded") && is_form(text) {
             for (name, value) in form_urlencoded::parse(text.as_bytes()) {
-                report.take(&name, &value, true);
+                report.read_parameter(&name, &value, true);
             }
         } else if content_type.starts_with("multipart/form-data") {
             for (name, value) in form_data::parts(text) {
-                report.take(name, value, true);
+                report.read_parameter(name, value, true);
             }
         }
         // A log may contain an unrelated `series` field.
@@ -246,15 +254,17 @@ impl Report {
     }
 
     /// Reads the parameters of a JSON object. Returns `false` if `text` is not one.
-    fn take_json(&mut self, text: &str) -> bool {
+    fn read_json(&mut self, text: &str) -> bool {
         let Ok(object) = serde_json::from_str::<Map<String, Value>>(text) else {
             return false;
         };
-        let wrapped = object.get(WRAPPED).and_then(Value::as_object);
+        let wrapped = object.get(WRAPPER_KEY).and_then(Value::as_object);
         for (name, value) in object.iter().chain(wrapped.into_iter().flatten()) {
             match value {
-                Value::String(text) => self.take(name, text, true),
-                Value::Number(_) | Value::Bool(_) => self.take(name, &value.to_string(), true),
+                Value::String(text) => self.read_parameter(name, text, true),
+                Value::Number(_) | Value::Bool(_) => {
+                    self.read_parameter(name, &value.to_string(), true)
+                }
                 Value::Null | Value::Array(_) | Value::Object(_) => {}
             }
         }
@@ -262,7 +272,7 @@ impl Report {
     }
 
     /// Reads the first and the last members of a JSON object whose middle is missing.
-    fn take_json_ends(&mut self, text: &str) {
+    fn read_json_ends(&mut self, text: &str) {
         let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
         if values.next().is_some_and(|first| first.is_ok()) {
             // A log with one JSON value per line.
@@ -272,16 +282,16 @@ impl Report {
         let commas = text.match_indices(',').map(|(at, _)| at);
         let first: Vec<_> = commas.take_while(|at| *at < JSON_END_MAX).collect();
         let mut heads = first.iter().rev().map(|at| format!("{}}}", &text[..*at]));
-        heads.any(|head| self.take_json(&head));
+        heads.any(|head| self.read_json(&head));
         let commas = text.rmatch_indices(',').map(|(at, _)| at);
         let last: Vec<_> = commas
             .take_while(|at| text.len() - at < JSON_END_MAX)
             .collect();
         let mut tails = last.iter().rev().map(|at| format!("{{{}", &text[at + 1..]));
-        tails.any(|tail| self.take_json(&tail));
+        tails.any(|tail| self.read_json(&tail));
     }
 
-    fn take(&mut self, name: &str, value: &str, in_body: bool) {
+    fn read_parameter(&mut self, name: &str, value: &str, in_body: bool) {
         let (name, value) = (name.trim(), value.trim_matches(is_pasted));
         let known = PARAMETERS.iter().find(|(known, _, counts_in_body)| {
             known.eq_ignore_ascii_case(name) && (*counts_in_body || !in_body)
@@ -290,41 +300,41 @@ impl Report {
             return;
         };
         if value.is_empty() {
-            if kind.is_how() && name != MAY_BE_EMPTY {
-                self.note(Unclear(Cause::Empty { name, says: kind }));
+            if kind.is_signal() && name != MAY_BE_EMPTY {
+                self.add_warning(Unclear(Cause::Empty { name, kind }));
             }
             return;
         }
         let signal = match kind {
-            Says::State => word(value),
-            Says::ExitCode => exit_code(value),
-            Says::Success => scalar::truth(value).ok().map(|succeeded| match succeeded {
+            ParameterKind::State => parse_status(value),
+            ParameterKind::ExitCode => exit_code(value),
+            ParameterKind::Success => scalar::truth(value).ok().map(|succeeded| match succeeded {
                 true => Signal::Success,
                 false => Signal::Fail,
             }),
-            Says::Run => {
+            ParameterKind::Run => {
                 if is_rid(value) {
                     self.rid = Some(value.into());
                     self.unclear.retain(|warning| !warning.is_of_run());
                 } else if self.rid.is_none() {
-                    self.note(Unclear(Cause::Value { name, says: kind }));
+                    self.add_warning(Unclear(Cause::Value { name, kind }));
                 }
                 return;
             }
-            Says::Message => {
-                if self.message.is_none() && !value.eq_ignore_ascii_case(NO_MESSAGE) {
+            ParameterKind::Message => {
+                if self.message.is_none() && !value.eq_ignore_ascii_case(KUMA_DEFAULT_MESSAGE) {
                     self.message = Some(value.to_owned());
                 }
                 return;
             }
         };
         match signal {
-            Some(signal) => self.signal = Some(heavier(self.signal, signal)),
-            None => self.note(Unclear(Cause::Value { name, says: kind })),
+            Some(signal) => self.signal = Some(prevailing_signal(self.signal, signal)),
+            None => self.add_warning(Unclear(Cause::Value { name, kind })),
         }
     }
 
-    fn note(&mut self, warning: Unclear) {
+    fn add_warning(&mut self, warning: Unclear) {
         if !self.unclear.contains(&warning) {
             self.unclear.push(warning);
         }
@@ -332,7 +342,7 @@ impl Report {
 }
 
 /// The signal that takes precedence if a ping has two.
-fn heavier(current: Option<Signal>, other: Signal) -> Signal {
+fn prevailing_signal(current: Option<Signal>, other: Signal) -> Signal {
     // An exit code is more specific than a word.
     let weight = |signal: Signal| match signal {
         Signal::Log => 0,
@@ -346,7 +356,7 @@ fn heavier(current: Option<Signal>, other: Signal) -> Signal {
     current.unwrap_or(other)
 }
 
-fn word(text: &str) -> Option<Signal> {
+fn parse_status(text: &str) -> Option<Signal> {
     let mut words = WORDS.into_iter();
     let found = words.find(|(word, _)| word.eq_ignore_ascii_case(text));
     found.map(|(_, signal)| signal)
@@ -365,7 +375,7 @@ fn is_broken_json(text: &str) -> bool {
 }
 
 /// Whether malformed JSON appears to contain a status parameter, such as `'status':`.
-fn names_a_state(text: &str, separator: char) -> bool {
+fn has_status_key(text: &str, separator: char) -> bool {
     let mut keys = text.match_indices(separator).filter_map(|(at, _)| {
         let before = text[..at].trim_end_matches(|c: char| c.is_whitespace() || is_pasted(c));
         before
@@ -375,7 +385,7 @@ fn names_a_state(text: &str, separator: char) -> bool {
     keys.any(|key| {
         let mut known = PARAMETERS.iter();
         known.any(|(name, kind, in_body)| {
-            *in_body && kind.is_how() && name.eq_ignore_ascii_case(key)
+            *in_body && kind.is_signal() && name.eq_ignore_ascii_case(key)
         })
     })
 }

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slug_is_what_names_become() {
+    fn is_slug_accepts_only_canonical_slugs() {
         for good in [
             "a",
             "nightly-cleanup",
@@ -120,12 +120,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn slugs_of_ascii_names_are_what_they_were(name in "[A-Za-z0-9][A-Za-z0-9 ._-]{0,99}") {
+        fn slugs_of_ascii_names_are_backward_compatible(name in "[A-Za-z0-9][A-Za-z0-9 ._-]{0,99}") {
             prop_assert_eq!(slug(&name), former(&name));
         }
 
         #[test]
-        fn a_slug_is_its_own_and_survives_its_url(name in "[a-zA-Z0-9 ._\\-öÅİΣςẞ가ाक支ǅ]{1,30}") {
+        fn slugs_are_idempotent_and_round_trip_through_urls(name in "[a-zA-Z0-9 ._\\-öÅİΣςẞ가ाक支ǅ]{1,30}") {
             let slug = slug(&name);
             prop_assert_eq!(super::slug(&slug), slug.as_str());
             let url = slug_in_url(&slug);

@@ -26,7 +26,7 @@ fn h_is_the_start_of_sha_256() {
 }
 
 #[test]
-fn golden_values_of_shard_and_phase_stand() {
+fn shard_and_phase_match_golden_values() {
     assert_eq!(h(monitor().as_bytes()), GOLDEN_H);
     assert_eq!(u64::from(shard(monitor())), GOLDEN_H % 64);
     let base = GOLDEN_H % 30_000;
@@ -54,7 +54,7 @@ fn a_phase_lies_within_its_interval() {
 }
 
 #[test]
-fn a_place_outside_its_totals_is_refused() {
+fn an_out_of_range_placement_is_rejected() {
     for (rank, regions, replica, replicas) in
         [(3, 3, 0, 1), (0, 0, 0, 1), (0, 1, 1, 1), (0, 1, 0, 0)]
     {
@@ -63,7 +63,7 @@ fn a_place_outside_its_totals_is_refused() {
 }
 
 #[test]
-fn a_digest_forgets_what_was_counted_out_and_knows_no_order() {
+fn a_digest_supports_removal_and_is_order_independent() {
     let other = MonitorId::from_bytes([7; 16]);
     let mut one = AssignmentDigest::EMPTY;
     one.add(monitor(), 1);
@@ -79,7 +79,7 @@ fn a_digest_forgets_what_was_counted_out_and_knows_no_order() {
 }
 
 #[test]
-fn the_golden_value_of_a_spec_hash_stands() {
+fn the_spec_hash_matches_its_golden_value() {
     let hash = |seconds| {
         let timeout = Duration::from_secs(seconds);
         spec_hash(
@@ -94,7 +94,7 @@ fn the_golden_value_of_a_spec_hash_stands() {
 }
 
 #[test]
-fn golden_values_of_derived_ids_stand() {
+fn derived_ids_match_golden_values() {
     let token = TokenId::from_bytes([1; 16]);
     assert_eq!(agent_id(token, "eu-west-1").to_string(), GOLDEN_AGENT);
     assert_ne!(agent_id(token, "eu-west-1"), agent_id(token, "eu-west-2"));
@@ -115,7 +115,7 @@ fn golden_values_of_derived_ids_stand() {
 }
 
 #[test]
-fn golden_values_of_notification_keys_stand() {
+fn notification_keys_match_golden_values() {
     let incident = RowSubject::Incident(IncidentId::from_bytes([3; 16]));
     let notice = notification_key(EPOCH, &incident, 1, channel(1), Purpose::Notice, 0);
     assert_eq!(notice, GOLDEN_NOTICE);
@@ -126,7 +126,7 @@ fn golden_values_of_notification_keys_stand() {
 }
 
 #[test]
-fn notifications_that_differ_in_anything_share_no_key() {
+fn distinct_notifications_have_distinct_keys() {
     let incident = RowSubject::Incident(IncidentId::from_bytes([3; 16]));
     let test = RowSubject::Test("3".to_owned());
     let keys = [

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use self::bounds::{
-    check_count, check_interval, check_size, check_timeout, note_unknown, sorted, whole_millis,
+    check_count, check_interval, check_region_exists, check_size, check_timeout, sorted,
+    whole_millis,
 };
 use super::kind::certificates::ClientCertificate;
 use super::{Kind, KindDraft, MonitorSpec};
@@ -195,7 +196,7 @@ impl MonitorDraft {
         for text in input {
             match Region::parse(text.trim()) {
                 Ok(region) => {
-                    note_unknown(&region, known, problems);
+                    check_region_exists(&region, known, problems);
                     regions.push(region);
                 }
                 Err(error) => {

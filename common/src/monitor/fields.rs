@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn an_edit_is_said_by_field_and_shows_no_secret() {
+    fn an_edit_lists_changed_fields_without_secrets() {
         let of = |spec: &MonitorSpec| fields(spec, &|id| id.to_string());
         let changes = difference(&of(&spec("hunter3", 30)), &of(&spec("hunter4", 60)));
         let said = format!("{changes:?}");

@@ -293,7 +293,11 @@ impl Kind {
         public_only: bool,
         capabilities: &[T],
     ) -> Option<&'static str> {
-        let is_known = |capability: &str| capabilities.iter().any(|known| known.as_ref() == capability);
+        let is_known = |capability: &str| {
+            capabilities
+                .iter()
+                .any(|known| known.as_ref() == capability)
+        };
         let restriction = public_only.then_some(PUBLIC_ONLY);
         let mut needs = restriction.into_iter().chain(self.needs());
         needs.find(|capability| !is_known(capability))
@@ -317,14 +321,14 @@ pub fn lacking(capability: &str) -> String {
 
 /// Validates a draft's `address`. The policy is skipped with `connect_to`, because the check then
 /// does not connect to the host.
-fn address_of(
+fn check_address(
     input: Option<&str>,
     usage: address::AddressUse,
     options: &OptionsDraft,
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<HostPort> {
-    let policy = policy.filter(|_| !options.names_backend());
+    let policy = policy.filter(|_| !options.has_connect_to());
     HostPort::check(input, usage, policy, problems)
 }
 
@@ -351,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_but_the_first_needs_an_agent_that_names_it() {
+    fn every_type_except_http_requires_an_agent_capability() {
         let address = || Some("db.example:5432".to_owned());
         let tcp = TcpDraft {
             address: address(),

@@ -21,11 +21,11 @@ impl MonitorSpec {
     /// The check hash.
     #[must_use]
     pub fn meaning(&self) -> Meaning {
-        Meaning(identity::h(&self.meaning_bytes()))
+        Meaning(identity::h(&self.check_hash_input()))
     }
 
     /// The canonical input of the check hash.
-    pub(super) fn meaning_bytes(&self) -> Vec<u8> {
+    pub(super) fn check_hash_input(&self) -> Vec<u8> {
         let mut fields = MeaningBytes::begin(b"vigilmon.meaning.1");
         fields.span(1, self.timeout);
         if self.kind.http().is_none() {

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_classes_lists_and_ranges_make_a_set() {
+    fn codes_classes_lists_and_ranges_are_parsed() {
         let mixed = set("200,302, 400-404");
         for has in [200, 302, 400, 402, 404] {
             assert!(mixed.contains(has), "{has}");
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_status_is_refused_by_its_own_text() {
+    fn the_error_quotes_the_invalid_part() {
         for bad in [
             "", "20", "0200", "099", "1000", "xx", "0xx", "2x", "400-", "404-400", "200,,201",
             "abc", "-200", "+20",
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_knows_whether_it_expects_a_redirect() {
+    fn a_set_with_3xx_expects_a_redirect() {
         for redirect in ["301", "3xx", "200,302", "200-404"] {
             assert!(set(redirect).expects_redirect(), "{redirect}");
         }
@@ -149,7 +149,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_set_survives_its_text_form(parts in proptest::collection::vec((100_u16..=999, 0_u16..300), 1..8)) {
+        fn a_set_round_trips_through_text(parts in proptest::collection::vec((100_u16..=999, 0_u16..300), 1..8)) {
             let text: Vec<String> = parts
                 .iter()
                 .map(|(low, more)| format!("{low}-{}", (low + more).min(999)))
@@ -162,7 +162,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(text in "[0-9xX, -]{0,20}|.{0,20}") {
+        fn parsing_never_panics(text in "[0-9xX, -]{0,20}|.{0,20}") {
             let _ = text.parse::<StatusSet>();
         }
     }

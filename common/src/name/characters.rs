@@ -181,7 +181,9 @@ fn remedy(c: char, position: usize) -> String {
             '\n' | '\r' => "a line break",
             _ => known.unwrap_or("a whitespace character"),
         };
-        return format!("replace character {position}, {what} (U+{code:04X}), with a regular space");
+        return format!(
+            "replace character {position}, {what} (U+{code:04X}), with a regular space"
+        );
     }
     if IGNORABLE.contains(c) || c.is_control() || CATEGORY.get(c) == GeneralCategory::Format {
         let what = match c {

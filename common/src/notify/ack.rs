@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_holds_only_unchanged_and_under_its_key() {
+    fn a_link_is_valid_only_unmodified_and_with_its_key() {
         let mut incident = incident(Scope::Global);
         step(&mut incident, TransitionKind::Opened);
         let body = Body::of_transition(&incident, "https://example.org/mon/").unwrap();

@@ -222,13 +222,13 @@ impl Body {
         public_url: &str,
         now: Time,
     ) -> Option<Self> {
-        let mut body = Self::as_it_stands(event, incident, public_url, now)?;
+        let mut body = Self::of_current_state(event, incident, public_url, now)?;
         body.data.step = Some(step);
         Some(body)
     }
 
     /// Like `of_step`, for reminders and held notifications.
-    pub(super) fn as_it_stands(
+    pub(super) fn of_current_state(
         event: &str,
         incident: &Incident,
         public_url: &str,

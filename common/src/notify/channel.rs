@@ -148,9 +148,7 @@ pub enum ChannelKind {
         settings: BTreeMap<String, StoredValue>,
     },
     /// Email through the operator's SMTP server.
-    Email {
-        to: Vec<String>,
-    },
+    Email { to: Vec<String> },
     /// The demo inbox, which the coordinator keeps and shows on `/demo`.
     Inbox,
 }
@@ -420,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fallback_that_leads_back_is_refused() {
+    fn a_fallback_cycle_is_rejected() {
         let channels = BTreeMap::from([channel(1, None), channel(2, Some(3)), channel(3, Some(1))]);
         assert!(check_fallback(id(1), id(1), &channels).is_err());
         assert!(check_fallback(id(1), id(2), &channels).is_err());
@@ -434,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cycle_of_others_ends_the_search() {
+    fn validation_terminates_in_a_cycle_of_other_channels() {
         let channels = BTreeMap::from([channel(2, Some(3)), channel(3, Some(2))]);
         assert!(check_fallback(id(1), id(2), &channels).is_ok());
     }

@@ -52,7 +52,7 @@ pub(super) fn fit(
     let mut buffer = [0; 4];
     let plain: String = text
         .chars()
-        .map(|c| if misleads(c) { ' ' } else { c })
+        .map(|c| if is_control_or_bidi(c) { ' ' } else { c })
         .collect();
     let mut chars = plain.trim().chars().peekable();
     let mut before = None;
@@ -253,7 +253,7 @@ fn begins_markup(before: Option<char>, c: char, after: Option<char>) -> bool {
 }
 
 /// Whether `c` is a line break, a control character or a bidirectional override.
-fn misleads(c: char) -> bool {
+fn is_control_or_bidi(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
@@ -294,14 +294,14 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_fits_is_left_as_it_is() {
+    fn short_text_is_unchanged() {
         assert_eq!(fit("DOWN: api", 9, escape), "DOWN: api");
         assert_eq!(fit("🔴🔴", 4, escape), "🔴🔴");
         assert_eq!(fit("a & b", 9, escape), "a &amp; b");
     }
 
     #[test]
-    fn a_text_that_does_not_fit_ends_with_the_mark_and_no_half_escape() {
+    fn truncation_adds_an_ellipsis_and_never_splits_an_escape() {
         assert_eq!(fit("DOWN: api", 8, escape), "DOWN: a…");
         assert_eq!(fit("🔴🔴", 3, escape), "🔴…");
         for max in 1..9 {
@@ -348,12 +348,12 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_one_line_that_reads_in_one_direction() {
+    fn line_breaks_and_bidi_controls_are_replaced() {
         assert_eq!(fit(" a\r\nb\u{202e}c\u{0} ", 99, escape), "a  b c");
     }
 
     #[test]
-    fn a_link_cannot_end_its_own_brackets() {
+    fn markup_delimiters_in_links_are_encoded() {
         let kept = link("http://127.0.0.1:8440/incidents/x").unwrap();
         assert_eq!(kept, "http://127.0.0.1:8440/incidents/x");
         assert_eq!(

@@ -63,7 +63,7 @@ pub use queue::{FAILING_AFTER, Limits};
 pub use rate_limit::RateLimit;
 use rate_limit::Throttle;
 use settled::Settled;
-use step::Step;
+use step::Context;
 use waiting::Waiting;
 
 /// How long an entry is retried.
@@ -99,7 +99,7 @@ pub struct Delivery {
     copy_due: BTreeSet<(Time, u64)>,
     /// Settled entries that stay in the store while their subject is active: resolutions, and
     /// delivered fallback copies, whose channels must also receive later notifications.
-    lingering: BTreeMap<RowSubject, Vec<Row>>,
+    retained: BTreeMap<RowSubject, Vec<Row>>,
     /// Deferred entries that are not yet due or await their owner's decision.
     waiting: Waiting,
     /// Subjects whose final notification is pending.
@@ -119,7 +119,7 @@ impl Delivery {
 
     /// Applies an input and returns its effects. `ids` allocates IDs for new entries.
     pub fn on(&mut self, input: Input, now: Time, ids: &mut dyn FnMut() -> u64) -> Effects {
-        let mut cx = Step {
+        let mut cx = Context {
             now,
             ids,
             changes: BTreeMap::new(),
@@ -137,16 +137,16 @@ impl Delivery {
                     let queue = self.queues.queue(&to);
                     queue.held_until = None;
                     queue.rejections.end_backoff();
-                    self.hurry(&to, now);
+                    self.expedite_retries(&to, now);
                 }
             }
             Input::ClockSet(by_millis) => self.clock_set(by_millis, &mut cx),
-            Input::SilenceEnded => self.waiting.hurry_held(now, |_| true),
+            Input::SilenceEnded => self.waiting.reevaluate_held(now, |_| true),
             Input::HoldsChanged(incidents) => {
                 let subjects: BTreeSet<_> =
                     incidents.into_iter().map(RowSubject::Incident).collect();
                 self.waiting
-                    .hurry_held(now, |row| subjects.contains(&row.subject));
+                    .reevaluate_held(now, |row| subjects.contains(&row.subject));
             }
             Input::Tick => {}
         }
@@ -154,7 +154,7 @@ impl Delivery {
         self.report_failing(&mut cx);
         self.forget_old(&mut cx);
         let (attempts, digests) = self.start_attempts(&mut cx);
-        self.queues.forget_idle_receivers();
+        self.queues.remove_idle_recipients();
         Effects {
             attempts,
             digests,
@@ -195,7 +195,7 @@ impl Delivery {
         of_channel.map(|e| (&e.row, e.in_flight)).chain(steps)
     }
 
-    fn clock_set(&mut self, by_millis: i64, cx: &mut Step<'_>) {
+    fn clock_set(&mut self, by_millis: i64, cx: &mut Context<'_>) {
         for entry in self.entries.values_mut() {
             let row = &mut entry.row;
             row.created_at = row.created_at.moved(by_millis);
@@ -212,31 +212,31 @@ impl Delivery {
         }
         self.waiting.clock_set(by_millis);
         // Silences end by the wall clock.
-        self.waiting.hurry_held(cx.now, |_| true);
+        self.waiting.reevaluate_held(cx.now, |_| true);
         // Only deferred entries are saved: unlike retries, they can wait for days and across a
         // restart.
-        for row in self.waiting.unasked() {
+        for row in self.waiting.undispatched() {
             cx.save(row.clone());
         }
     }
 
-    fn added(&mut self, mut rows: Vec<Row>, cx: &mut Step<'_>) {
+    fn added(&mut self, mut rows: Vec<Row>, cx: &mut Context<'_>) {
         rows.sort_by_key(|row| row.id);
         for row in rows {
             if self.waiting.contains(row.id) {
-                self.step_answered(row, cx);
+                self.apply_owner_decision(row, cx);
                 continue;
             }
             if self.entries.contains_key(&row.id) || self.settled.contains(row.id) {
                 continue;
             }
-            if is_end(&row) {
+            if is_final_notification(&row) {
                 self.ending.insert(row.subject.clone());
             }
             if row.is_waiting() {
-                self.wait_for_step(row, cx);
+                self.defer(row, cx);
             } else if row.state == RowState::Pending {
-                self.admit(row, cx);
+                self.enqueue(row, cx);
             } else if matches!(
                 row.purpose,
                 Purpose::Step | Purpose::Held | Purpose::Reminder(_)
@@ -244,13 +244,13 @@ impl Delivery {
                 self.withdrawn(row, cx);
             } else {
                 self.settled.insert(row.id);
-                self.linger(row);
+                self.retain_settled(row);
             }
         }
     }
 
     /// Enqueues a pending entry.
-    fn admit(&mut self, mut row: Row, cx: &mut Step<'_>) {
+    fn enqueue(&mut self, mut row: Row, cx: &mut Context<'_>) {
         // A creation time in the future means that the clock was set back undetected, by an unknown
         // amount.
         if row.created_at > cx.now {
@@ -268,7 +268,7 @@ impl Delivery {
         }
         let follows_copy = row
             .fallback
-            .is_some_and(|to| self.knows_by_copy(&row.subject, row.channel, to));
+            .is_some_and(|to| self.has_fallback_copy(&row.subject, row.channel, to));
         let entry = Entry {
             row: row.clone(),
             in_flight: false,
@@ -281,22 +281,22 @@ impl Delivery {
         }
     }
 
-    fn finished(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Step<'_>) {
+    fn finished(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Context<'_>) {
         let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
             return;
         };
         let first = first.row.clone();
-        self.queues.landed(&first, next_at(&self.entries));
+        self.queues.finish_attempt(&first, next_at(&self.entries));
         let others = self.digests.remove(&id).unwrap_or_default();
         self.count_rejection(&first, &others, &outcome, cx.now);
         for id in [id].into_iter().chain(others) {
-            self.answered(id, outcome.clone(), random, cx);
+            self.apply_outcome(id, outcome.clone(), random, cx);
         }
         self.expire_backed_off(&Destination::of(&first), cx);
         cx.reports.dedup();
     }
 
-    fn answered(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Step<'_>) {
+    fn apply_outcome(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Context<'_>) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -309,7 +309,7 @@ impl Delivery {
             Answer::Delivered => self.delivered(row, cx),
             Answer::Failed(failure) => self.failed(row, failure, random, cx),
             Answer::ByReceiver { reached, refusals } => {
-                self.answered_by_receivers(row, reached, refusals, random, cx);
+                self.apply_recipient_outcomes(row, reached, refusals, random, cx);
             }
             Answer::Skipped(reason) => {
                 self.settle(id, RowState::Suppressed(reason), cx);
@@ -328,7 +328,7 @@ impl Delivery {
         }
     }
 
-    fn delivered(&mut self, mut row: Row, cx: &mut Step<'_>) {
+    fn delivered(&mut self, mut row: Row, cx: &mut Context<'_>) {
         row.attempts += 1;
         let (id, channel) = (row.id, row.channel);
         let to = Destination::of(&row);
@@ -337,17 +337,17 @@ impl Delivery {
         self.supersede_copy(&row, cx);
         // Keep `held_until`: this attempt may have started before the service requested a pause.
         let queue = self.queues.queue(&to);
-        if to.receiver.is_none() && queue.reported_failing != Some(false) {
+        if to.recipient.is_none() && queue.reported_failing != Some(false) {
             queue.reported_failing = Some(false);
             cx.reports.push(Report::Working { channel });
         }
         if queue.failing_since.take().is_some() {
-            self.hurry(&to, cx.now);
+            self.expedite_retries(&to, cx.now);
         }
     }
 
     /// Cuts the backoff of pending retries short, because the channel may have recovered.
-    fn hurry(&mut self, to: &Destination, now: Time) {
+    fn expedite_retries(&mut self, to: &Destination, now: Time) {
         for id in self.queues.waiting(to) {
             let Some(entry) = self.entries.get_mut(&id) else {
                 continue;
@@ -361,7 +361,7 @@ impl Delivery {
         }
     }
 
-    fn failed(&mut self, mut row: Row, failure: Failure, random: u64, cx: &mut Step<'_>) {
+    fn failed(&mut self, mut row: Row, failure: Failure, random: u64, cx: &mut Context<'_>) {
         let now = cx.now;
         row.attempts += 1;
         row.last_error.clone_from(&failure.text);
@@ -406,7 +406,7 @@ impl Delivery {
         }
     }
 
-    fn give_up(&mut self, row: Row, failure: Failure, cx: &mut Step<'_>) {
+    fn give_up(&mut self, row: Row, failure: Failure, cx: &mut Context<'_>) {
         let (id, to) = (row.id, Destination::of(&row));
         let reason = match failure.kind {
             FailureKind::Transient | FailureKind::Rejected => {
@@ -417,12 +417,12 @@ impl Delivery {
         self.update(row);
         self.copy(id, cx);
         self.settle(id, RowState::Dead(reason), cx);
-        if to.receiver.is_none() {
+        if to.recipient.is_none() {
             self.report(to.channel, cx);
         }
     }
 
-    fn copies_due(&mut self, cx: &mut Step<'_>) {
+    fn copies_due(&mut self, cx: &mut Context<'_>) {
         while let Some((at, id)) = self.copy_due.first().copied()
             && at <= cx.now
         {
@@ -431,7 +431,7 @@ impl Delivery {
         }
     }
 
-    fn report_failing(&mut self, cx: &mut Step<'_>) {
+    fn report_failing(&mut self, cx: &mut Context<'_>) {
         let due = |queue: &queue::ChannelQueue| {
             let long = queue
                 .failing_since
@@ -445,7 +445,7 @@ impl Delivery {
         }
     }
 
-    fn report(&mut self, channel: ChannelId, cx: &mut Step<'_>) {
+    fn report(&mut self, channel: ChannelId, cx: &mut Context<'_>) {
         let queue = self.queues.queue(&Destination::whole(channel));
         if queue.reported_failing == Some(true) {
             return;
@@ -458,7 +458,7 @@ impl Delivery {
         });
     }
 
-    fn start_attempts(&mut self, cx: &mut Step<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
+    fn start_attempts(&mut self, cx: &mut Context<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
         let (mut attempts, mut digests) = (Vec::new(), Vec::new());
         while let Some(id) = self.queues.start_next(cx.now, |id| {
             self.entries.get(&id).map(|e| e.row.subject.clone())
@@ -487,7 +487,7 @@ impl Delivery {
     }
 
     /// Gives an entry its final state and removes it from its queue.
-    fn settle(&mut self, id: u64, state: RowState, cx: &mut Step<'_>) {
+    fn settle(&mut self, id: u64, state: RowState, cx: &mut Context<'_>) {
         let Some(Entry { mut row, .. }) = self.entries.remove(&id) else {
             return;
         };
@@ -498,12 +498,14 @@ impl Delivery {
         let subject = row.subject.clone();
         let delivered = matches!(row.state, RowState::Sent(_));
         let is_copy = matches!(row.purpose, Purpose::Fallback(_));
-        let has_pending = self.queues.any_of(&subject);
+        let has_pending = self.queues.has_subject(&subject);
         // Per-recipient entries need not be retained, because the original entry covers them.
         let is_per_recipient = row.recipients.only.is_some();
-        if !is_per_recipient && ((is_copy && delivered) || (is_end(&row) && has_pending)) {
+        if !is_per_recipient
+            && ((is_copy && delivered) || (is_final_notification(&row) && has_pending))
+        {
             cx.save(row.clone());
-            self.linger(row);
+            self.retain_settled(row);
         } else {
             cx.settle(row);
         }
@@ -514,7 +516,7 @@ impl Delivery {
 }
 
 /// Copies a notification into a new entry with no attempts, no recipient filter and no fallback.
-fn untried(row: &Row, key: String, cx: &mut Step<'_>) -> Row {
+fn fresh_copy(row: &Row, key: String, cx: &mut Context<'_>) -> Row {
     Row {
         id: (cx.ids)(),
         key,
@@ -531,7 +533,7 @@ fn untried(row: &Row, key: String, cx: &mut Step<'_>) -> Row {
 }
 
 /// Whether an entry is the last notification about its subject.
-fn is_end(row: &Row) -> bool {
+fn is_final_notification(row: &Row) -> bool {
     row.event.ends_with(".resolved") || warning::is_last(&row.event)
 }
 

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_taken_as_mail_programs_copy_them() {
+    fn addresses_copied_from_email_clients_are_parsed() {
         let read =
             |texts: &[&str]| addresses(&texts.iter().map(ToString::to_string).collect::<Vec<_>>());
         for texts in [

@@ -128,7 +128,7 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
             ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let mut explanation = of_case(&case, &spec.notify, routing);
-        for notified in at_once(warnings::outage_routes(&case, spec, routing), routing) {
+        for notified in immediate_channels(warnings::outage_routes(&case, spec, routing), routing) {
             explanation
                 .passed
                 .retain(|it| !notified.by.contains(&By::Route(it.route)));
@@ -163,16 +163,16 @@ pub fn explain_incident(
 }
 
 fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanation {
-    let mut notified = at_once(picks(case, notify, routing), routing);
+    let mut notified = immediate_channels(picks(case, notify, routing), routing);
     if case.warning.is_none() {
-        notified.extend(later(case, &notified, routing));
+        notified.extend(escalation_channels(case, &notified, routing));
     }
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let unmatched = routes.into_iter().filter_map(|route| {
         let because: Vec<Because> = mismatches(route, case)
             .into_iter()
-            .map(|mismatch| because(route, case, mismatch))
+            .map(|mismatch| describe_mismatch(route, case, mismatch))
             .collect();
         (!because.is_empty()).then_some(Passed {
             route: route.id,
@@ -188,7 +188,7 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     }
 }
 
-fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard> {
+fn immediate_channels(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard> {
     let mut notified: Vec<Heard> = Vec::new();
     for (channel, picker) in picks {
         if !routing.channels.contains_key(&channel) {
@@ -215,10 +215,10 @@ fn at_once(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard>
     notified
 }
 
-fn later(case: &Case<'_>, immediate: &[Heard], routing: &Routing) -> Vec<Heard> {
+fn escalation_channels(case: &Case<'_>, immediate: &[Heard], routing: &Routing) -> Vec<Heard> {
     let is_notified = |channel| {
         let mut notified = immediate.iter().filter(|h| h.channel == channel);
-        notified.any(|h| tells_beginning(&h.events))
+        notified.any(|h| notifies_before_resolution(&h.events))
     };
     let wanted = steps::wanted(case, routing, is_notified);
     let mut later: Vec<Heard> = wanted
@@ -236,11 +236,11 @@ fn later(case: &Case<'_>, immediate: &[Heard], routing: &Routing) -> Vec<Heard> 
 
 /// Whether this event filter notifies a channel before the resolution. Escalation skips such
 /// channels.
-fn tells_beginning(events: &[String]) -> bool {
+fn notifies_before_resolution(events: &[String]) -> bool {
     asks_for(events, event::OPENED) || asks_for(events, event::UPDATED)
 }
 
-fn because(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
+fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> Because {
     let (matcher, text) = match mismatch {
         Mismatch::Event => {
             let is_system = route.events.iter().all(|word| word == event::SYSTEM);

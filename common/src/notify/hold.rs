@@ -20,7 +20,7 @@ use crate::notify::dependencies::{self, Holder, Kind};
 use crate::notify::matching::{Case, Silenced, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row};
-use crate::notify::silenced::later;
+use crate::notify::silenced::postpone;
 use crate::time::Time;
 
 /// A held entry is evaluated as soon as its reason changes. This interval is only a safeguard.
@@ -136,9 +136,9 @@ impl Reason<'_> {
             row.last_error = self.to_string();
         }
         match self {
-            Self::Silence(by) => later(row, by.until),
+            Self::Silence(by) => postpone(row, by.until),
             Self::Dependency(_) | Self::Passing | Self::Outdated => {
-                later(row, now + REEVALUATE_AFTER)
+                postpone(row, now + REEVALUATE_AFTER)
             }
         }
     }

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_marker_is_told_apart_by_colour_and_by_sign() {
+    fn each_marker_has_a_distinct_color_and_symbol() {
         let all = [Marker::Red, Marker::Yellow, Marker::Green, Marker::Grey];
         let told: std::collections::BTreeSet<_> =
             all.into_iter().map(|m| (m.hex(), m.sign())).collect();

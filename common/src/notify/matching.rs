@@ -147,7 +147,7 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
     if !scope_fits {
         found.push(Mismatch::Scope);
     }
-    found.extend(differences(
+    found.extend(shared_mismatches(
         &route.severity,
         &route.monitors,
         &route.labels,
@@ -157,7 +157,7 @@ pub fn mismatches<'a>(route: &'a Route, case: &Case<'_>) -> Vec<Mismatch<'a>> {
 }
 
 /// Evaluates the matchers that routes and silences share.
-fn differences<'a>(
+fn shared_mismatches<'a>(
     severity: &[Severity],
     monitors: &[Name],
     labels: &'a BTreeMap<String, String>,
@@ -202,7 +202,7 @@ pub fn silences<'a>(
     let matching = routing
         .silences
         .iter()
-        .filter(|one| silence_takes(one, case));
+        .filter(|one| silence_matches(one, case));
     matching.filter_map(move |silence| {
         Some(Silenced {
             silence,
@@ -239,12 +239,12 @@ pub fn concerns(
 ) -> bool {
     [severity, severity.lower()]
         .into_iter()
-        .any(|severity| silence_takes(silence, &Case::outage(name, labels, severity)))
+        .any(|severity| silence_matches(silence, &Case::outage(name, labels, severity)))
 }
 
-fn silence_takes(silence: &Silence, case: &Case<'_>) -> bool {
+fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
     matches!(case.about, About::Monitor { .. })
-        && differences(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()
+        && shared_mismatches(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()
 }
 
 /// The shortest reminder delay among the matching routes that notify or escalate to a channel.
@@ -256,7 +256,7 @@ pub(super) fn reminds_after(
     let has_channel = |route: &&Route| {
         route.to.contains(&channel) || route.then.iter().any(|step| step.to.contains(&channel))
     };
-    taking(case, routing)
+    matching_routes(case, routing)
         .filter(has_channel)
         .filter_map(|route| route.remind)
         .min()
@@ -270,7 +270,7 @@ pub fn picks<'a>(
     notify: &[ChannelId],
     routing: &'a Routing,
 ) -> Vec<(ChannelId, Picker<'a>)> {
-    let by_route = taking(case, routing).flat_map(|route| {
+    let by_route = matching_routes(case, routing).flat_map(|route| {
         let to = route.to.iter();
         to.map(move |channel| (*channel, Picker::Route(route)))
     });
@@ -300,7 +300,7 @@ pub fn steps<'a>(
         About::Monitor { .. } => event::OPENED,
         About::System => event::SYSTEM,
     };
-    let routes: Vec<&Route> = taking(case, routing)
+    let routes: Vec<&Route> = matching_routes(case, routing)
         .filter(|route| asks_for(&route.events, wanted))
         .collect();
     routes.into_iter().flat_map(|route| {
@@ -319,7 +319,7 @@ pub fn steps<'a>(
     })
 }
 
-fn taking<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a Route> {
+fn matching_routes<'a>(case: &Case<'_>, routing: &'a Routing) -> impl Iterator<Item = &'a Route> {
     let routes = routing.routes.values();
     routes.filter(|route| mismatches(route, case).is_empty())
 }
@@ -342,9 +342,10 @@ pub fn joined(one: &[String], other: &[String]) -> Vec<String> {
 
 /// Extends the event filter of a notified channel. A channel that already receives updates without
 /// `opened` does not gain it, because the opening would arrive out of order.
-pub(super) fn extended(notified: &NotifiedChannel, events: &[String]) -> Vec<String> {
+pub(super) fn extended_events(notified: &NotifiedChannel, events: &[String]) -> Vec<String> {
     let both = joined(&notified.events, events);
-    let follows = asks_for(&notified.events, event::UPDATED) && !asks_for(&notified.events, event::OPENED);
+    let follows =
+        asks_for(&notified.events, event::UPDATED) && !asks_for(&notified.events, event::OPENED);
     if !follows || !asks_for(&both, event::OPENED) {
         return both;
     }

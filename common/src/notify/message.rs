@@ -117,15 +117,15 @@ impl Message {
         if let Some(count) = dependents(data) {
             let verb = if count == 1 { "depends" } else { "depend" };
             let monitors = counted(count, "monitor");
-            message.say("Dependents", format!("{monitors} {verb} on this one"));
+            message.add_fact("Dependents", format!("{monitors} {verb} on this one"));
         }
         if let Some(step) = &data.step {
             let after = duration::format(step.after_seconds.0);
             let why = format!("not acknowledged within {after} (route {})", step.route);
-            message.say("Escalated", why);
+            message.add_fact("Escalated", why);
         }
         if let Some(channel) = copy_of {
-            message.say(
+            message.add_fact(
                 "Copy",
                 format!("{channel} could not deliver this notification"),
             );
@@ -212,7 +212,7 @@ impl Message {
     }
 
     /// Adds a fact unless its value is empty.
-    fn say(&mut self, label: &'static str, value: impl Into<String>) {
+    fn add_fact(&mut self, label: &'static str, value: impl Into<String>) {
         let value = value.into();
         if !value.is_empty() {
             self.facts.push(Fact { label, value });
@@ -249,7 +249,7 @@ fn with_local_texts(body: &Body, zone: &Zone) -> Body {
 fn of_test(at: Time, zone: &Zone) -> Message {
     let title = "TEST: Vigilmon test notification".to_owned();
     let mut message = Message::new(Marker::Grey, title);
-    message.say("Sent", zone.format(at));
+    message.add_fact("Sent", zone.format(at));
     message
 }
 
@@ -267,14 +267,14 @@ fn of_system(
                 Some(_) => (Marker::Grey, "CLOSED"),
             };
             let mut message = Message::new(marker, format!("SYSTEM {word}: {}", system.summary));
-            message.say("By", transition.by.clone().unwrap_or_default());
-            message.say("Note", transition.note.clone());
-            message.say("Duration", span(lasted.0));
+            message.add_fact("By", transition.by.clone().unwrap_or_default());
+            message.add_fact("Note", transition.note.clone());
+            message.add_fact("Duration", span(lasted.0));
             message
         }
     };
-    message.say("Affects", system.affected.join(", "));
-    message.say("Started", zone.format(incident.started_at));
+    message.add_fact("Affects", system.affected.join(", "));
+    message.add_fact("Started", zone.format(incident.started_at));
     message
 }
 
@@ -288,7 +288,7 @@ fn of_monitor(
     let target = shown_target(data);
     let regions = data.regions.clone().unwrap_or_default();
     if transition.kind == "resolved" {
-        return of_end(&target, incident, transition, &regions, names, zone);
+        return of_resolution(&target, incident, transition, &regions, names, zone);
     }
     let is_regional = incident.scope == "regional";
     let (marker, word) = match transition.kind.as_str() {
@@ -299,24 +299,24 @@ fn of_monitor(
         _ => (Marker::Red, "DOWN"),
     };
     let mut message = Message::new(marker, format!("{word}: {target}"));
-    message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Note", transition.note.clone());
+    message.add_fact("By", transition.by.clone().unwrap_or_default());
+    message.add_fact("Note", transition.note.clone());
     match transition.kind.as_str() {
-        "widened" => message.say("Change", "the regional incident became global"),
-        "narrowed" => message.say(
+        "widened" => message.add_fact("Change", "the regional incident became global"),
+        "narrowed" => message.add_fact(
             "Change",
             "the incident became regional; the other regions recovered",
         ),
         _ => {}
     }
-    message.say("Reason", reason(data));
-    let failing = listed(&regions.failing, &regions, names);
-    message.say("Failing", failing);
-    message.say("Started", zone.format(incident.started_at));
+    message.add_fact("Reason", reason(data));
+    let failing = region_list(&regions.failing, &regions, names);
+    message.add_fact("Failing", failing);
+    message.add_fact("Started", zone.format(incident.started_at));
     message
 }
 
-fn of_end(
+fn of_resolution(
     target: &str,
     incident: &IncidentPart,
     transition: &TransitionPart,
@@ -350,17 +350,17 @@ fn of_end(
         .map(|s| span(s.0))
         .unwrap_or_default();
     match incident.scope.as_str() {
-        _ if incident.up_seconds.is_some() => message.say("Flapping for", lasted),
-        "regional" => message.say("Regional outage for", lasted),
-        _ => message.say("Down for", lasted),
+        _ if incident.up_seconds.is_some() => message.add_fact("Flapping for", lasted),
+        "regional" => message.add_fact("Regional outage for", lasted),
+        _ => message.add_fact("Down for", lasted),
     }
     if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {
-        message.say("Time up while flapping", span(up.0));
+        message.add_fact("Time up while flapping", span(up.0));
     }
-    message.say("Closed", how.unwrap_or_default());
-    message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Passing", listed(&regions.passing, regions, names));
-    message.say("Started", zone.format(incident.started_at));
+    message.add_fact("Closed", how.unwrap_or_default());
+    message.add_fact("By", transition.by.clone().unwrap_or_default());
+    message.add_fact("Passing", region_list(&regions.passing, regions, names));
+    message.add_fact("Started", zone.format(incident.started_at));
     message
 }
 
@@ -400,7 +400,7 @@ fn reason(data: &Data) -> String {
 }
 
 /// `US-East, EU-West — 2 of 3`.
-fn listed(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, String>) -> String {
+fn region_list(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, String>) -> String {
     if ids.is_empty() {
         return String::new();
     }

@@ -12,7 +12,7 @@ use crate::notify::hold::Reason;
 use crate::notify::matching::{Case, asks_for, mismatches, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::Row;
-use crate::notify::silenced::later;
+use crate::notify::silenced::postpone;
 use crate::time::Time;
 
 /// How long an entry waits if all monitors are passing, but not yet long enough to resolve the
@@ -68,6 +68,6 @@ pub fn postponed(row: &Row, failing: &[&MonitorSpec], routing: &Routing, now: Ti
     let silences: Vec<_> = silences.collect::<Option<_>>()?;
     Some(match silences.into_iter().min_by_key(|by| by.until) {
         Some(by) => Reason::Silence(by).hold(row.clone(), now),
-        None => later(row.clone(), now + RECOVERY_DELAY),
+        None => postpone(row.clone(), now + RECOVERY_DELAY),
     })
 }

@@ -30,7 +30,7 @@ use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
 use crate::notify::hold::{self, Reason};
-use crate::notify::matching::{Case, Picker, asks_for, extended, joined, picks};
+use crate::notify::matching::{Case, Picker, asks_for, extended_events, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::{matching, reminders, reroute, silenced, steps};
@@ -58,7 +58,7 @@ pub fn plan(
         return Vec::new();
     }
     let notified_before = incident.told.clone();
-    widen_circle(incident, kind, notify, routing);
+    add_selected_channels(incident, kind, notify, routing);
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
@@ -81,7 +81,9 @@ pub fn plan(
             now,
         );
         row.region_names = routing.names_in(&body);
-        row.fallback = routing.fallback(channel).filter(|f| !notified_now.contains(f));
+        row.fallback = routing
+            .fallback(channel)
+            .filter(|f| !notified_now.contains(f));
         Some(row)
     };
     let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
@@ -93,8 +95,12 @@ pub fn plan(
         apply_holds(row, incident, kind, routing, now);
         if row.is_waiting() && row.event == "incident.opened" {
             // The channel has not been notified after all.
-            incident.told.retain(|notified| notified.channel != row.channel);
-            let before = notified_before.iter().find(|notified| notified.channel == row.channel);
+            incident
+                .told
+                .retain(|notified| notified.channel != row.channel);
+            let before = notified_before
+                .iter()
+                .find(|notified| notified.channel == row.channel);
             incident.told.extend(before.cloned());
         }
     }
@@ -110,7 +116,9 @@ pub fn plan(
         .iter()
         .filter(|notified| notified.opened && kind.sets_scope());
     later.extend(
-        notified.filter_map(|notified| reminders::plan(1, notified.channel, incident, routing, now, ids)),
+        notified.filter_map(|notified| {
+            reminders::plan(1, notified.channel, incident, routing, now, ids)
+        }),
     );
     rows.extend(later.into_iter().filter(|row| !held.contains(&row.channel)));
     // A scope change or the resolution cancels the waiting entries.
@@ -190,7 +198,7 @@ fn new_row(
 }
 
 /// Adds the currently selected channels to `incident.told`, if this transition can add any.
-fn widen_circle(
+fn add_selected_channels(
     incident: &mut Incident,
     kind: TransitionKind,
     notify: &[ChannelId],
@@ -202,10 +210,10 @@ fn widen_circle(
     }
     let picked = match kind {
         TransitionKind::Opened | TransitionKind::Widened | TransitionKind::Narrowed => {
-            picked(incident, notify, routing)
+            selected_channels(incident, notify, routing)
         }
         TransitionKind::Resolved => {
-            let mut picked = picked(incident, notify, routing);
+            let mut picked = selected_channels(incident, notify, routing);
             picked.retain(|channel, events| {
                 let is_new = incident.told.iter().all(|t| t.channel != *channel);
                 is_new && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
@@ -218,7 +226,7 @@ fn widen_circle(
     };
     for (channel, events) in picked {
         match incident.told.iter_mut().find(|t| t.channel == channel) {
-            Some(notified) => notified.events = extended(notified, &events),
+            Some(notified) => notified.events = extended_events(notified, &events),
             None => incident.told.push(NotifiedChannel {
                 channel,
                 events,
@@ -268,7 +276,7 @@ fn event_for(
 
 /// The channels that the configuration currently selects for an incident, with their event filters.
 /// An empty filter means all.
-pub(super) fn picked(
+pub(super) fn selected_channels(
     incident: &Incident,
     notify: &[ChannelId],
     routing: &Routing,
@@ -287,7 +295,7 @@ pub(super) fn picked(
             .and_modify(|known: &mut Vec<String>| *known = joined(known, events))
             .or_insert_with(|| events.to_vec());
     }
-    picked.retain(|channel, _| !routing.tells_own_failure(incident, *channel));
+    picked.retain(|channel, _| !routing.is_own_failure(incident, *channel));
     picked
 }
 

@@ -83,7 +83,7 @@ pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) 
         .last_scoped()
         .is_some_and(|last| last.seq == row.seq);
     let Some(body) =
-        Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
+        Body::of_current_state(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
     else {
         return withdraw(
             row,

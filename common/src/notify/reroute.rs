@@ -189,16 +189,16 @@ fn openings(
     if is_default_routed(incident, notify, routing) && !is_unreported(incident) {
         return Vec::new();
     }
-    let mut picked = plan::picked(incident, notify, routing);
+    let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|channel, events| {
         asks_for(events, event::OPENED) && routing.channels.contains_key(channel)
     });
     let mut rows = Vec::new();
     for (&channel, events) in &picked {
-        if steps::is_told(incident, channel) || is_held(incident, channel) {
+        if steps::is_notified(incident, channel) || is_held(incident, channel) {
             continue;
         }
-        let Some(body) = Body::as_it_stands(OPENED, incident, &routing.public_url, now) else {
+        let Some(body) = Body::of_current_state(OPENED, incident, &routing.public_url, now) else {
             continue;
         };
         let row = Row {
@@ -211,7 +211,7 @@ fn openings(
             rows.push(reason.hold(row, now));
             continue;
         }
-        steps::tell(incident, channel, events.clone());
+        steps::mark_notified(incident, channel, events.clone());
         let fallback = steps::fallback(incident, channel, routing, now);
         row.fallback = fallback.filter(|to| !picked.contains_key(to));
         rows.push(row);
@@ -237,12 +237,12 @@ fn is_unreported(incident: &Incident) -> bool {
         && !incident
             .told
             .iter()
-            .any(|it| steps::is_told(incident, it.channel))
+            .any(|it| steps::is_notified(incident, it.channel))
 }
 
 fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<Row> {
     let mut rows = Vec::new();
-    for (channel, wanted) in steps::still_wanted(incident, routing) {
+    for (channel, wanted) in steps::remaining(incident, routing) {
         let Some(due) = steps::due_at(incident, &wanted.first, routing, now) else {
             continue;
         };

@@ -68,7 +68,7 @@ impl RouteDraft {
                 error.to_string(),
             );
         }
-        let severity = words::<Severity>("severity", &self.severity, &mut problems);
+        let severity = parse_each::<Severity>("severity", &self.severity, &mut problems);
         let remind = self.remind.filter(|after| !after.is_zero());
         if let Some(after) = remind
             && !(steps::AFTER_MIN..=reminders::APART_MAX).contains(&after)
@@ -82,7 +82,7 @@ impl RouteDraft {
                 "use 1s to 1d, or 0s to disable reminders",
             );
         }
-        let scopes = words::<Scope>("scope", &self.scopes, &mut problems);
+        let scopes = parse_each::<Scope>("scope", &self.scopes, &mut problems);
         for event in self
             .events
             .iter()
@@ -146,7 +146,7 @@ impl RouteDraft {
     }
 }
 
-pub(crate) fn words<T>(field: &str, input: &[String], problems: &mut Problems) -> Vec<T>
+pub(crate) fn parse_each<T>(field: &str, input: &[String], problems: &mut Problems) -> Vec<T>
 where
     T: std::str::FromStr<Err = InvalidWord>,
 {

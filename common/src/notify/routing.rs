@@ -33,7 +33,7 @@ impl Routing {
     }
 
     /// Whether the incident reports the failure of this channel.
-    pub(super) fn tells_own_failure(&self, incident: &Incident, channel: ChannelId) -> bool {
+    pub(super) fn is_own_failure(&self, incident: &Incident, channel: ChannelId) -> bool {
         match &incident.subject {
             Subject::System(facts) if incident.reason.code == ReasonCode::ChannelFailing => {
                 let channel = self.channels.get(&channel);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::{ChannelId, IncidentId, WarningId};
+use crate::id::ChannelId;
 use crate::identity::digest_key;
 pub use crate::identity::{Purpose, RowSubject};
 use crate::name::Region;

@@ -77,7 +77,7 @@ macro_rules! declare_services {
 with_services!(declare_services);
 
 /// Maximum length of a quoted response, in characters.
-const SAID_MAX: usize = 160;
+const EXCERPT_MAX: usize = 160;
 /// Longest setting other than a URL, in bytes.
 const SETTING_MAX: usize = 1024;
 /// Shorter URL parts, such as `api` and `hooks`, are not treated as secrets. In bytes.
@@ -349,13 +349,18 @@ impl Reply {
 
 /// Classifies a plain text response. A failure quotes the body, which is the only source of its
 /// cause.
-pub(super) fn plain_answer(url: &str, reply: &Reply) -> Answer {
+pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> Answer {
     let failure = reply.false_success(url);
-    failure.unwrap_or_else(|| reply.answer(&said(&String::from_utf8_lossy(&reply.body), url)))
+    failure.unwrap_or_else(|| {
+        reply.answer(&redacted_excerpt(
+            &String::from_utf8_lossy(&reply.body),
+            url,
+        ))
+    })
 }
 
 /// The first line of a response, truncated and with potentially secret parts of `url` masked.
-pub(super) fn said(text: &str, url: &str) -> String {
+pub(super) fn redacted_excerpt(text: &str, url: &str) -> String {
     let line = text.trim().lines().next().unwrap_or_default();
     let mut line: String = line
         .chars()
@@ -369,7 +374,7 @@ pub(super) fn said(text: &str, url: &str) -> String {
     for part in parts {
         line = line.replace(part, "…");
     }
-    match line.char_indices().nth(SAID_MAX) {
+    match line.char_indices().nth(EXCERPT_MAX) {
         Some((end, _)) => format!("{}…", &line[..end]),
         None => line,
     }
@@ -432,7 +437,7 @@ mod tests {
     const DISCORD_URL: &str = "https://discord.com/api/webhooks/12/x";
 
     #[test]
-    fn a_pasted_url_is_taken_without_what_came_along() {
+    fn paste_artifacts_are_removed_from_a_url() {
         for pasted in [
             SLACK_URL,
             " https://hooks.slack.com/services/T0/B0/x\n",
@@ -450,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_that_cannot_work_is_told_with_the_right_one() {
+    fn an_unusable_url_is_rejected_with_the_fix() {
         for (kind, url, remedy) in [
             (
                 "discord",
@@ -476,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn what_works_or_may_work_is_taken() {
+    fn valid_and_unknown_urls_are_accepted() {
         for (kind, url) in [
             ("slack", SLACK_URL),
             ("slack", DISCORD_URL),

@@ -27,7 +27,7 @@ use crate::time::Time;
 
 /// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
 /// the owner's decision from an unchanged entry.
-pub(super) fn later(row: Row, due: Time) -> Row {
+pub(super) fn postpone(row: Row, due: Time) -> Row {
     let next_at = if row.next_at == due {
         due + Duration::from_millis(1)
     } else {
@@ -128,7 +128,7 @@ fn fire(
         .last_scoped()
         .is_some_and(|last| last.seq == row.seq);
     let Some(body) =
-        Body::as_it_stands(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
+        Body::of_current_state(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
     else {
         return withdraw(row, &format!("the incident's scope changed {during}"));
     };
@@ -136,9 +136,9 @@ fn fire(
     {
         return reason.hold(row, now);
     }
-    let mut picked = plan::picked(incident, notify, routing);
+    let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|_, events| asks_for(events, event::OPENED));
-    if !steps::is_told(incident, row.channel) {
+    if !steps::is_notified(incident, row.channel) {
         let Some(events) = picked.remove(&row.channel) else {
             let step = Row {
                 purpose: Purpose::Step,
@@ -147,7 +147,7 @@ fn fire(
             };
             return steps::fire(step, incident, routing, now);
         };
-        steps::tell(incident, row.channel, events);
+        steps::mark_notified(incident, row.channel, events);
     }
     // A fallback channel that is also selected has its own held entry.
     row.fallback =

@@ -29,10 +29,12 @@ use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
 use crate::notify::dependencies::{self, Kind};
 use crate::notify::hold;
-use crate::notify::matching::{About, Case, StepPick, asks_for, extended, joined, silenced, steps};
+use crate::notify::matching::{
+    About, Case, StepPick, asks_for, extended_events, joined, silenced, steps,
+};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
-use crate::notify::silenced::{later, release};
+use crate::notify::silenced::{postpone, release};
 use crate::problem::Problems;
 use crate::time::Time;
 
@@ -150,7 +152,7 @@ pub(super) fn begin(
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<Row> {
     let begins = kind.sets_scope() && incident.status == IncidentStatus::Open;
-    let Some(from) = beginning(incident).filter(|_| begins).map(|t| t.at) else {
+    let Some(from) = start_transition(incident).filter(|_| begins).map(|t| t.at) else {
         return Vec::new();
     };
     let row = |(channel, wanted): (ChannelId, Wanted<'_>)| {
@@ -163,20 +165,17 @@ pub(super) fn begin(
             ..Row::new(ids(), key, (subject, seq), channel, now)
         }
     };
-    still_wanted(incident, routing)
-        .into_iter()
-        .map(row)
-        .collect()
+    remaining(incident, routing).into_iter().map(row).collect()
 }
 
 /// Evaluates a due step and returns the entry to store: released with a body, suppressed with a
 /// reason, or postponed. Releasing it also updates `incident.told`.
 #[must_use]
 pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time) -> Row {
-    if let Some(why) = withheld(&row, incident, routing) {
+    if let Some(why) = suppression_reason(&row, incident, routing) {
         return withdraw(row, &why);
     }
-    let wanted = still_wanted(incident, routing).remove(&row.channel);
+    let wanted = remaining(incident, routing).remove(&row.channel);
     let due = wanted
         .as_ref()
         .and_then(|wanted| due_at(incident, &wanted.first, routing, now));
@@ -189,7 +188,7 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     }
     if due > now {
         row.last_error.clear();
-        return later(row, due);
+        return postpone(row, due);
     }
     let part = StepPart {
         route: wanted.first.route.name.as_str().to_owned(),
@@ -200,7 +199,7 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     let Some(body) = Body::of_step(event, incident, part, &routing.public_url, now) else {
         return withdraw(row, NO_ROUTE);
     };
-    tell(incident, row.channel, wanted.events);
+    mark_notified(incident, row.channel, wanted.events);
     row.fallback = fallback(incident, row.channel, routing, now);
     release(row, &body, routing, now)
 }
@@ -214,7 +213,7 @@ pub(super) fn due_at(
     now: Time,
 ) -> Option<Time> {
     let released_at = dependencies::released_at(incident, step.channel);
-    let mut from = beginning(incident)?
+    let mut from = start_transition(incident)?
         .at
         .max(released_at.unwrap_or(Time::EPOCH));
     while from <= now
@@ -235,7 +234,7 @@ pub(super) fn fallback(
     let is_silenced = |to| silenced(&Case::of(incident), Some(to), routing, now).is_some();
     routing
         .fallback(of)
-        .filter(|to| !is_told(incident, *to) && !is_silenced(*to))
+        .filter(|to| !is_notified(incident, *to) && !is_silenced(*to))
 }
 
 /// Suppresses an entry with a reason.
@@ -249,7 +248,7 @@ pub fn withdraw(mut row: Row, reason: &str) -> Row {
 pub const OVER: &str = "the incident was resolved before this escalation step was due";
 const NO_ROUTE: &str = "no matching route escalates to this channel";
 
-fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String> {
+fn suppression_reason(row: &Row, incident: &Incident, routing: &Routing) -> Option<String> {
     let reason = match incident.status {
         IncidentStatus::Resolved => OVER.to_owned(),
         IncidentStatus::Acknowledged => {
@@ -259,7 +258,7 @@ fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String>
         IncidentStatus::Open if !routing.channels.contains_key(&row.channel) => {
             "the channel was removed".to_owned()
         }
-        IncidentStatus::Open if is_told(incident, row.channel) => {
+        IncidentStatus::Open if is_notified(incident, row.channel) => {
             "the channel was already notified of the incident".to_owned()
         }
         IncidentStatus::Open if incident.last_scoped().is_none_or(|t| t.seq != row.seq) => {
@@ -270,19 +269,19 @@ fn withheld(row: &Row, incident: &Incident, routing: &Routing) -> Option<String>
     Some(reason)
 }
 
-pub(super) fn still_wanted<'a>(
+pub(super) fn remaining<'a>(
     incident: &Incident,
     routing: &'a Routing,
 ) -> BTreeMap<ChannelId, Wanted<'a>> {
     wanted(&Case::of(incident), routing, |channel| {
-        is_told(incident, channel) || routing.tells_own_failure(incident, channel)
+        is_notified(incident, channel) || routing.is_own_failure(incident, channel)
     })
 }
 
-pub(super) fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
+pub(super) fn mark_notified(incident: &mut Incident, channel: ChannelId, events: Vec<String>) {
     match incident.told.iter_mut().find(|t| t.channel == channel) {
         Some(notified) => {
-            notified.events = extended(notified, &events);
+            notified.events = extended_events(notified, &events);
             notified.opened = true;
         }
         None => incident.told.push(NotifiedChannel {
@@ -294,7 +293,7 @@ pub(super) fn tell(incident: &mut Incident, channel: ChannelId, events: Vec<Stri
 }
 
 /// Whether a channel received the opening, or subscribes to updates without it.
-pub(super) fn is_told(incident: &Incident, channel: ChannelId) -> bool {
+pub(super) fn is_notified(incident: &Incident, channel: ChannelId) -> bool {
     let mut notified = incident.told.iter().filter(|t| t.channel == channel);
     notified.any(|t| {
         let follows = asks_for(&t.events, event::UPDATED) && !asks_for(&t.events, event::OPENED);
@@ -310,7 +309,7 @@ const fn first_event(incident: &Incident) -> &'static str {
 }
 
 /// The transition that steps count from.
-pub(super) fn beginning(incident: &Incident) -> Option<&Transition> {
+pub(super) fn start_transition(incident: &Incident) -> Option<&Transition> {
     let mut newest_first = incident.transitions.iter().rev();
     newest_first.find(|t| matches!(t.kind, TransitionKind::Opened | TransitionKind::Widened))
 }

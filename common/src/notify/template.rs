@@ -31,7 +31,7 @@ const HEADERS_MAX: usize = 32;
 /// Longest header, in bytes.
 const HEADER_MAX: usize = 4096;
 /// Headers that are derived from the URL, body and signature.
-const OWN_HEADERS: [&str; 7] = [
+const RESERVED_HEADERS: [&str; 7] = [
     "connection",
     "content-length",
     "host",
@@ -139,7 +139,7 @@ pub fn check_headers(headers: &[(&str, &str)], problems: &mut Problems) {
         let is_it = |other: &str| other.eq_ignore_ascii_case(name);
         let (problem, remedy) = if name.is_empty() || !name.chars().all(is_token) {
             ("is not a valid header name", "use `Name: value`")
-        } else if OWN_HEADERS.into_iter().any(is_it) {
+        } else if RESERVED_HEADERS.into_iter().any(is_it) {
             ("is set by Vigilmon", "remove it")
         } else if headers[..at].iter().any(|(other, _)| is_it(other)) {
             (

@@ -27,7 +27,7 @@ use crate::notify::steps;
 /// The fix for a project without channels.
 const ADD_CHANNEL: &str = "add a channel with `vigilmon channel add`";
 /// The fix if every channel is disabled.
-const ALL_OFF: &str = "all channels are disabled; run `vigilmon channel list` to see why";
+const ALL_DISABLED: &str = "all channels are disabled; run `vigilmon channel list` to see why";
 /// The fix if no route matches. An example command is appended.
 const ADD_ROUTE: &str = "add a catch-all route with `vigilmon route add NAME --to CHANNEL`, or \
     assign a channel directly with ";
@@ -88,7 +88,7 @@ pub struct Unheard {
 
 /// Finds all unrouted monitors and heartbeats.
 pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unheard {
-    let found = without_audience(watched, routing);
+    let found = find_unrouted(watched, routing);
     of(found.into_values(), routing)
 }
 
@@ -105,9 +105,9 @@ pub fn silenced<'a, 'b>(
     }
     let known: BTreeSet<MonitorId> = match before.1.channels.is_empty() {
         true => BTreeSet::new(),
-        false => without_audience(before.0, before.1).into_keys().collect(),
+        false => find_unrouted(before.0, before.1).into_keys().collect(),
     };
-    let mut found = without_audience(after.0, after.1);
+    let mut found = find_unrouted(after.0, after.1);
     found.retain(|id, _| !known.contains(id));
     of(found.into_values(), after.1)
 }
@@ -119,53 +119,53 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unhear
     let remedy = match found.first() {
         None => String::new(),
         Some(_) if routing.channels.is_empty() => ADD_CHANNEL.to_owned(),
-        Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_OFF.to_owned(),
-        Some(first) => format!("{ADD_ROUTE}{}", name_channel(first)),
+        Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
+        Some(first) => format!("{ADD_ROUTE}{}", assign_channel_command(first)),
     };
     let names = found.iter().map(|monitor| monitor.name.clone()).collect();
     Unheard { names, remedy }
 }
 
 /// The shell command that assigns a channel directly.
-fn name_channel(monitor: &Watched<'_>) -> String {
+fn assign_channel_command(monitor: &Watched<'_>) -> String {
     let (command, name) = (monitor.command, monitor.name);
     // Names cannot contain quotes.
     let quote = if name.as_str().contains(' ') { "'" } else { "" };
     format!("`vigilmon {command} edit {quote}{name}{quote} --notify CHANNEL`")
 }
 
-fn without_audience<'a>(
+fn find_unrouted<'a>(
     watched: impl IntoIterator<Item = Watched<'a>>,
     routing: &Routing,
 ) -> BTreeMap<MonitorId, Watched<'a>> {
-    let mut cache = Audience::of(routing);
+    let mut cache = RoutingCache::of(routing);
     let active = watched.into_iter().filter(|monitor| !monitor.paused);
     active
-        .filter(|monitor| !cache.hears_of(monitor))
+        .filter(|monitor| !cache.is_routed(monitor))
         .map(|monitor| (monitor.id, monitor))
         .collect()
 }
 
 /// Determines whether monitors are routed, and caches the results.
-struct Audience<'a> {
+struct RoutingCache<'a> {
     routing: &'a Routing,
     /// An index for each label that a route requires.
     labels: HashMap<(&'a str, Cow<'a, str>), usize>,
     /// The indexes of the routes that list each monitor name.
     named: HashMap<&'a str, Vec<usize>>,
-    known: HashMap<Alike, bool>,
+    known: HashMap<RoutingKey, bool>,
 }
 
 /// The cache key: every attribute by which routing can distinguish monitors.
 #[derive(Eq, Hash, PartialEq)]
-struct Alike {
+struct RoutingKey {
     severity: Severity,
     labels: Vec<usize>,
     named: Vec<usize>,
     notify: Vec<ChannelId>,
 }
 
-impl<'a> Audience<'a> {
+impl<'a> RoutingCache<'a> {
     fn of(routing: &'a Routing) -> Self {
         let mut labels = HashMap::new();
         let mut named: HashMap<&str, Vec<usize>> = HashMap::new();
@@ -187,12 +187,12 @@ impl<'a> Audience<'a> {
         }
     }
 
-    fn hears_of(&mut self, monitor: &Watched<'_>) -> bool {
+    fn is_routed(&mut self, monitor: &Watched<'_>) -> bool {
         let number = |(key, value): (&String, &String)| {
             let number = self.labels.get(&(key.as_str(), composed(value)));
             number.copied()
         };
-        let cache_key = Alike {
+        let cache_key = RoutingKey {
             severity: monitor.severity,
             labels: monitor.labels.iter().filter_map(number).collect(),
             named: self
@@ -204,11 +204,11 @@ impl<'a> Audience<'a> {
         };
         let routing = self.routing;
         let known = self.known.entry(cache_key);
-        *known.or_insert_with(|| is_heard_of(monitor, routing))
+        *known.or_insert_with(|| has_recipient(monitor, routing))
     }
 }
 
-fn is_heard_of(monitor: &Watched<'_>, routing: &Routing) -> bool {
+fn has_recipient(monitor: &Watched<'_>, routing: &Routing) -> bool {
     let case = Case {
         severity: monitor.severity,
         scope: Scope::Global,
@@ -220,14 +220,14 @@ fn is_heard_of(monitor: &Watched<'_>, routing: &Routing) -> bool {
     };
     let mut immediate = picks(&case, monitor.notify, routing).into_iter();
     let is_notified = immediate.any(|(channel, picker)| {
-        asks_for(picker.events(), event::OPENED) && reaches_somebody(channel, routing)
+        asks_for(picker.events(), event::OPENED) && is_deliverable(channel, routing)
     });
     let mut later = steps::wanted(&case, routing, |_| false).into_keys();
-    is_notified || later.any(|channel| reaches_somebody(channel, routing))
+    is_notified || later.any(|channel| is_deliverable(channel, routing))
 }
 
 /// Whether the channel or its fallback is enabled.
-fn reaches_somebody(channel: ChannelId, routing: &Routing) -> bool {
+fn is_deliverable(channel: ChannelId, routing: &Routing) -> bool {
     let is_on = |id| {
         let channel = routing.channels.get(&id);
         channel.is_some_and(|channel| channel.disabled.is_none())
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_route_silences_what_it_does_not_take() {
+    fn the_first_route_leaves_unmatched_monitors_unrouted() {
         let all = [one(1, "web"), one(2, "core"), one(3, "core")];
         let watched = || all.iter().map(One::watched);
         let before = routing(&[1], Vec::new());
@@ -321,7 +321,7 @@ mod tests {
             command: "heartbeat",
             ..job.watched()
         };
-        let said = name_channel(&watched);
+        let said = assign_channel_command(&watched);
         assert_eq!(
             said,
             "`vigilmon heartbeat edit 'Störung im Büro' --notify CHANNEL`"
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_that_differ_in_how_accents_were_typed_do_not_hide_one_another() {
+    fn labels_are_normalized_in_the_cache_key() {
         let typed = [one(1, "Bu\u{308}ro"), one(2, "core")];
         let routing = routing(&[1], vec![of_team(route(1, &[1]), "B\u{fc}ro")]);
         let found = unheard(typed.iter().map(One::watched), &routing);
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_route_that_tells_the_beginning_counts() {
+    fn only_a_route_with_the_opened_event_counts() {
         let m = one(1, "web");
         let with = |change: &dyn Fn(&mut Route)| {
             let mut route = route(1, &[1]);
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_and_a_list_of_its_own_count() {
+    fn escalation_steps_and_notify_lists_count() {
         let mut m = one(1, "web");
         let off = |mut routing: Routing| {
             let first = routing.channels.get_mut(&channel_id(1)).unwrap();
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_that_is_off_tells_its_fallback_alone() {
+    fn a_disabled_channel_counts_only_with_a_fallback() {
         let m = one(1, "web");
         let mut routing = routing(&[1, 2], vec![route(1, &[1])]);
         let first = routing.channels.get_mut(&channel_id(1)).unwrap();
@@ -414,11 +414,11 @@ mod tests {
         for channel in routing.channels.values_mut() {
             channel.disabled = Some("410".to_owned());
         }
-        assert_eq!(unheard([m.watched()], &routing).remedy, ALL_OFF);
+        assert_eq!(unheard([m.watched()], &routing).remedy, ALL_DISABLED);
     }
 
     #[test]
-    fn a_paused_monitor_is_missed_when_it_is_resumed() {
+    fn a_paused_monitor_is_reported_when_it_is_resumed() {
         let mut m = one(1, "web");
         let routing = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
         m.paused = true;
@@ -429,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn monitors_that_routes_cannot_tell_apart_are_compared_once() {
+    fn equivalent_monitors_are_matched_once() {
         let all: Vec<One> = (0..10_000)
             .map(|n| {
                 let mut one = one(n, &format!("t-{}", n % 100));
@@ -444,8 +444,8 @@ mod tests {
         by_name.monitors = all.iter().skip(9_000).map(|one| one.name.clone()).collect();
         routes.push(by_name);
         let routing = routing(&[1], routes);
-        let mut cache = Audience::of(&routing);
-        let heard = all.iter().filter(|one| cache.hears_of(&one.watched()));
+        let mut cache = RoutingCache::of(&routing);
+        let heard = all.iter().filter(|one| cache.is_routed(&one.watched()));
         assert_eq!(heard.count(), 4_900 + 510);
         assert_eq!(cache.known.len(), 2 * 50);
     }

@@ -22,7 +22,7 @@ use crate::notify::hold::Reason;
 use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::notify::silenced::{later, release, withdraw};
+use crate::notify::silenced::{postpone, release, withdraw};
 use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
@@ -39,7 +39,7 @@ pub fn plan(
     let silence_of =
         |channel| silenced(&case(warning), Some(channel), routing, warning.at).filter(|_| !is_end);
     if !is_end {
-        channels.extend(picked(warning, notify, routing));
+        channels.extend(selected_channels(warning, notify, routing));
     }
     channels.retain(|channel| routing.channels.contains_key(channel));
     let body = Body::of_warning(warning, &routing.public_url);
@@ -145,7 +145,7 @@ pub fn fire(
         Some(by) => Reason::Silence(by).hold(row, now),
         // An open incident takes precedence over a latency warning.
         None if expires_at.is_none() && state.incident().is_some() => {
-            later(row, now + Duration::from_mins(5))
+            postpone(row, now + Duration::from_mins(5))
         }
         None => {
             state.warned_late(id, row.channel);
@@ -167,7 +167,7 @@ fn case(warning: &Warning) -> Case<'_> {
     }
 }
 
-fn picked(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
+fn selected_channels(warning: &Warning, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
     let event_name = warning.about.route_word();
     let case = case(warning);
     let picks = picks(&case, notify, routing).into_iter();
@@ -241,12 +241,15 @@ mod tests {
 
     fn asking(n: u8, to: &[u8], events: &[&str]) -> Route {
         let mut route = route(n, to);
-        route.events = events.iter().map(|event_name| (*event_name).to_owned()).collect();
+        route.events = events
+            .iter()
+            .map(|event_name| (*event_name).to_owned())
+            .collect();
         route
     }
 
     #[test]
-    fn a_route_gets_the_warnings_that_it_asks_for_and_without_a_list_all() {
+    fn a_route_matches_its_listed_warnings_or_all_by_default() {
         let routes = vec![
             asking(1, &[1], &[]),
             asking(2, &[2], &[event::OPENED, event::RESOLVED]),
@@ -279,20 +282,20 @@ mod tests {
     }
 
     #[test]
-    fn whoever_was_told_of_the_beginning_is_told_of_the_end_and_nobody_else() {
+    fn only_notified_channels_receive_the_end_of_a_warning() {
         let routing = routing(&[1, 2, 3], vec![asking(1, &[1], &[])]);
         assert_eq!(told(&warning(OVER, &[2, 9]), &[3], &routing), [2]);
         assert_eq!(told(&warning(SLOW, &[2]), &[], &routing), [1, 2]);
     }
 
     #[test]
-    fn without_routes_every_channel_hears_of_it() {
+    fn without_routes_every_channel_is_notified() {
         let routing = routing(&[1, 2], Vec::new());
         assert_eq!(told(&warning(SLOW, &[]), &[], &routing), [1, 2]);
     }
 
     #[test]
-    fn each_message_has_a_key_of_its_own() {
+    fn each_notification_has_a_unique_idempotency_key() {
         let routing = Routing {
             epoch: Epoch::from_bytes([3; 16]),
             ..routing(&[1, 2], Vec::new())

@@ -10,13 +10,13 @@ pub const HOUR: Duration = Duration::from_hours(1);
 
 const DAY: Duration = Duration::from_hours(24);
 /// The step for spans of up to a day whose raw results still exist.
-const FINE: Duration = Duration::from_mins(15);
+const FINE_STEP: Duration = Duration::from_mins(15);
 /// The approximate maximum number of points that a chart can show legibly.
 const POINTS: u32 = 100;
 /// Multiples of an hour that divide a day.
 const STEPS: [Duration; 4] = [HOUR, Duration::from_hours(2), Duration::from_hours(8), DAY];
 /// Raw results up to this age are guaranteed to exist. Their retention is one day longer.
-const RESULTS_THERE: Duration = Duration::from_hours(6 * 24);
+const RAW_RESULTS_MAX_AGE: Duration = Duration::from_hours(6 * 24);
 
 /// A time range divided into points of equal length.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -38,10 +38,10 @@ impl SteppedSpan {
     #[must_use]
     pub fn new(from: Time, to: Time, now: Time) -> Self {
         let length = to.since(from);
-        let is_fine = length <= DAY && now.since(from) <= RESULTS_THERE;
+        let is_fine = length <= DAY && now.since(from) <= RAW_RESULTS_MAX_AGE;
         let fits = |step: &Duration| length <= step.saturating_mul(POINTS);
         let step = match is_fine {
-            true => FINE,
+            true => FINE_STEP,
             false => STEPS.into_iter().find(fits).unwrap_or(DAY),
         };
         let from = from.floor(step);

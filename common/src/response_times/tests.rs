@@ -46,7 +46,7 @@ proptest! {
     }
 
     #[test]
-    fn merged_sketches_are_the_sketch_of_all(parts in prop::collection::vec(spans(), 1..6)) {
+    fn merged_sketches_equal_one_sketch_of_all_samples(parts in prop::collection::vec(spans(), 1..6)) {
         let mut merged = Sketch::default();
         parts.iter().for_each(|part| merged.merge(&sketch(part)));
         prop_assert_eq!(&merged, &sketch(&parts.concat()));
@@ -61,7 +61,7 @@ proptest! {
 }
 
 #[test]
-fn foreign_buckets_are_refused() {
+fn invalid_buckets_are_rejected() {
     for bad in [
         vec![(5, 0)],
         vec![(5, 1), (5, 1)],

@@ -7,17 +7,17 @@ use std::time::Duration;
 use super::assignment::{Assignment, CheckSpec};
 use super::concurrency::{Class, Destination, Permit};
 use super::exchange::{DueRun, Now};
-use super::first::{self, Fresh};
+use super::first::{self, PendingCheck};
 use super::grid::Grid;
 use super::scheduler::Scheduler;
-use super::timers::Ref;
+use super::timers::RunRef;
 use crate::id::MonitorId;
 use crate::identity;
 use crate::result::Run;
 use crate::time::Time;
 
 /// The maximum number of concurrent scheduled runs of a monitor: a slot and a first check.
-const PLANNED_MAX: u8 = 2;
+const SCHEDULED_RUNS_MAX: u8 = 2;
 /// After this many consecutive failures, a failure is confirmed and the monitor yields to others.
 const CONFIRMED_FAILURES: u8 = 2;
 
@@ -28,9 +28,9 @@ pub(super) struct Entry {
     pub(super) grid: Grid,
     pub(super) destination: Destination,
     /// The generation at creation. Distinguishes entries that reuse an index.
-    pub(super) born: u32,
+    pub(super) initial_generation: u32,
     /// References with a different generation are stale.
-    pub(super) stamp: u32,
+    pub(super) generation: u32,
     /// The wall-clock time of the next run.
     pub(super) slot: Time,
     /// The monotonic time of the next run.
@@ -52,11 +52,11 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    pub(super) fn reference(&self, index: u32) -> Ref {
-        Ref {
+    pub(super) fn reference(&self, index: u32) -> RunRef {
+        RunRef {
             index,
-            stamp: self.stamp,
-            asked: false,
+            generation: self.generation,
+            on_demand: false,
         }
     }
 
@@ -72,11 +72,12 @@ impl Entry {
     }
 
     pub(super) fn may_start(&self) -> bool {
-        self.running == 0 || ((self.first || self.follows_first) && self.running < PLANNED_MAX)
+        self.running == 0
+            || ((self.first || self.follows_first) && self.running < SCHEDULED_RUNS_MAX)
     }
 
     /// How long a due run may wait before it is reported as overloaded.
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn max_wait(&self) -> Duration {
         if self.first {
             self.grid.interval()
         } else {
@@ -102,21 +103,21 @@ impl Entry {
 pub(super) struct AssignedMonitors {
     entries: Vec<Option<Entry>>,
     free: Vec<u32>,
-    places: HashMap<MonitorId, u32>,
+    index_by_id: HashMap<MonitorId, u32>,
 }
 
 impl AssignedMonitors {
     pub(super) fn len(&self) -> usize {
-        self.places.len()
+        self.index_by_id.len()
     }
 
     pub(super) fn find(&self, monitor: MonitorId) -> Option<&Assignment> {
-        let index = *self.places.get(&monitor)?;
+        let index = *self.index_by_id.get(&monitor)?;
         self.get(index).map(|entry| &entry.assignment)
     }
 
     pub(super) fn find_mut(&mut self, monitor: MonitorId) -> Option<&mut Entry> {
-        self.get_mut(*self.places.get(&monitor)?)
+        self.get_mut(*self.index_by_id.get(&monitor)?)
     }
 
     pub(super) fn get(&self, index: u32) -> Option<&Entry> {
@@ -127,15 +128,15 @@ impl AssignedMonitors {
         self.entries.get_mut(index as usize)?.as_mut()
     }
 
-    pub(super) fn is_live(&self, run_ref: Ref) -> bool {
+    pub(super) fn is_live(&self, run_ref: RunRef) -> bool {
         self.get(run_ref.index)
-            .is_some_and(|entry| entry.stamp == run_ref.stamp)
+            .is_some_and(|entry| entry.generation == run_ref.generation)
     }
 
     /// The referenced entry, unless the reference is stale.
-    pub(super) fn live_mut(&mut self, run_ref: Ref) -> Option<&mut Entry> {
+    pub(super) fn live_mut(&mut self, run_ref: RunRef) -> Option<&mut Entry> {
         self.get_mut(run_ref.index)
-            .filter(|entry| entry.stamp == run_ref.stamp)
+            .filter(|entry| entry.generation == run_ref.generation)
     }
 
     fn insert(&mut self, entry: Entry) -> u32 {
@@ -147,12 +148,12 @@ impl AssignedMonitors {
             self.entries.push(Some(entry));
             u32::try_from(self.entries.len() - 1).expect("fewer than 2^32 monitors fit memory")
         };
-        self.places.insert(monitor, index);
+        self.index_by_id.insert(monitor, index);
         index
     }
 
     fn remove(&mut self, monitor: MonitorId) -> Option<Entry> {
-        let index = self.places.remove(&monitor)?;
+        let index = self.index_by_id.remove(&monitor)?;
         self.free.push(index);
         self.entries.get_mut(index as usize)?.take()
     }
@@ -165,9 +166,9 @@ impl Scheduler {
         for assignment in list {
             let index = self.upsert(assignment, &waiting, now);
             let entry = index.and_then(|index| Some((index, self.assigned.get(index)?)));
-            pending.extend(entry.map(|(index, entry)| Fresh {
+            pending.extend(entry.map(|(index, entry)| PendingCheck {
                 monitor: entry.assignment.monitor,
-                what: entry.reference(index),
+                run_ref: entry.reference(index),
                 host: entry.destination.host,
             }));
         }
@@ -176,13 +177,14 @@ impl Scheduler {
     }
 
     /// Schedules a first check for new monitors that would otherwise stay unknown for a long time.
-    fn advance_distant_slots(&mut self, batch: &mut [Fresh], now: Now) {
-        let has_long_interval = |pending: &&mut Fresh| {
-            let entry = self.assigned.get(pending.what.index);
+    fn advance_distant_slots(&mut self, batch: &mut [PendingCheck], now: Now) {
+        let has_long_interval = |pending: &&mut PendingCheck| {
+            let entry = self.assigned.get(pending.run_ref.index);
             entry.is_some_and(|entry| entry.grid.interval() > first::LONG_INTERVAL)
         };
-        for (pending, delay) in first::spread(batch.iter_mut().filter(has_long_interval).collect()) {
-            let (index, due) = (pending.what.index, now.monotonic + delay);
+        for (pending, delay) in first::spread(batch.iter_mut().filter(has_long_interval).collect())
+        {
+            let (index, due) = (pending.run_ref.index, now.monotonic + delay);
             if self
                 .assigned
                 .get(index)
@@ -191,7 +193,7 @@ impl Scheduler {
                 self.arm_at(index, now.wall + delay, due, true);
             }
             if let Some(entry) = self.assigned.get(index) {
-                pending.what = entry.reference(index);
+                pending.run_ref = entry.reference(index);
             }
         }
     }
@@ -210,7 +212,7 @@ impl Scheduler {
         let kept: HashSet<_> = list.iter().map(|a| a.monitor).collect();
         let removed: Vec<_> = self
             .assigned
-            .places
+            .index_by_id
             .keys()
             .filter(|monitor| !kept.contains(monitor))
             .copied()
@@ -224,21 +226,21 @@ impl Scheduler {
     fn upsert(
         &mut self,
         assignment: Assignment,
-        waiting: &OnceCell<HashSet<Ref>>,
+        waiting: &OnceCell<HashSet<RunRef>>,
         now: Now,
     ) -> Option<u32> {
         let interval = assignment.interval;
         let phase = identity::phase(assignment.monitor, interval, assignment.place);
         let grid = Grid::new(interval, phase);
         let destination = destination(assignment.project, &assignment.check);
-        let Some(&index) = self.assigned.places.get(&assignment.monitor) else {
-            let generation = self.stamp();
+        let Some(&index) = self.assigned.index_by_id.get(&assignment.monitor) else {
+            let generation = self.next_generation();
             let index = self.assigned.insert(Entry {
                 assignment,
                 grid,
                 destination,
-                born: generation,
-                stamp: generation,
+                initial_generation: generation,
+                generation,
                 slot: now.wall,
                 due: now.monotonic,
                 first: false,

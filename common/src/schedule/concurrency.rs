@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use super::timers::Ref;
+use super::timers::RunRef;
 
 /// Manual checks have no schedule that would spread them.
 const MANUAL_PER_HOST: u32 = 10;
@@ -73,7 +73,7 @@ pub(super) struct Permit {
 struct Queue {
     running: u32,
     /// By seniority and index, so that a monitor has one entry however often it has to wait.
-    waiting: BTreeMap<(Duration, u32), Ref>,
+    waiting: BTreeMap<(Duration, u32), RunRef>,
 }
 
 /// Orders the queues of a project: by running checks, then by the seniority of the first entry.
@@ -150,14 +150,14 @@ impl ConcurrencyLimits {
     }
 
     /// Queues a check. An earlier `since` goes first.
-    pub(super) fn wait(&mut self, permit: Permit, run: Ref, since: Duration) {
+    pub(super) fn wait(&mut self, permit: Permit, run: RunRef, since: Duration) {
         self.update(permit, |queue| {
             queue.waiting.insert((since, run.index), run)
         });
     }
 
     /// Removes and returns the next waiting check that may take its permit.
-    pub(super) fn next(&mut self) -> Option<(Ref, Permit)> {
+    pub(super) fn next(&mut self) -> Option<(RunRef, Permit)> {
         // Without a share of their own, failing monitors might never be seen to recover.
         let is_starved = self.running[Class::Failing as usize] < (self.capacity - 1).div_ceil(10);
         let mut classes = is_starved

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::assignment::{Assignment, CheckSpec};
 use super::concurrency::Permit;
-use super::timers::Ref;
+use super::timers::RunRef;
 use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::outcome::{Outcome, ReasonCode};
@@ -123,16 +123,16 @@ pub struct DueRun {
 #[derive(Debug)]
 #[must_use = "a run whose ticket is lost holds its permit for ever"]
 pub struct Ticket {
-    pub(super) of: Ref,
-    pub(super) born: u32,
+    pub(super) run_ref: RunRef,
+    pub(super) initial_generation: u32,
     pub(super) monitor: MonitorId,
     pub(super) permit: Permit,
-    pub(super) ending: Option<Ending>,
+    pub(super) completion: Option<Completion>,
 }
 
 /// The outcome of a check, as far as it affects scheduling.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ending {
+pub(super) enum Completion {
     Passed,
     Failed,
     OutOfDescriptors,
@@ -142,14 +142,14 @@ impl Ticket {
     /// Records the outcome of the check, which determines the monitor's priority during an overload.
     #[doc(hidden)]
     pub fn record(&mut self, outcome: &Outcome) {
-        self.ending = match outcome {
-            Outcome::Up | Outcome::Degraded(_) => Some(Ending::Passed),
+        self.completion = match outcome {
+            Outcome::Up | Outcome::Degraded(_) => Some(Completion::Passed),
             Outcome::Inconclusive(it) if it.code == ReasonCode::AgentDescriptors => {
-                Some(Ending::OutOfDescriptors)
+                Some(Completion::OutOfDescriptors)
             }
             Outcome::Inconclusive(it) if it.code == ReasonCode::AgentOverload => None,
             // A hanging resolver or proxy holds permits just like a hanging target.
-            Outcome::Down(_) | Outcome::Inconclusive(_) => Some(Ending::Failed),
+            Outcome::Down(_) | Outcome::Inconclusive(_) => Some(Completion::Failed),
         };
     }
 }

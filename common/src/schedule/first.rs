@@ -23,12 +23,12 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use super::timers::Ref;
+use super::timers::RunRef;
 use crate::id::MonitorId;
 
 /// The number of first checks that start without delay, enough for manual additions. Three regions
 /// behind one address then send nine requests, which is within common rate limits.
-pub(super) const AT_ONCE: u32 = 3;
+pub(super) const BURST: u32 = 3;
 /// The time between further first checks of one host.
 pub(super) const HOST_SPACING: Duration = Duration::from_secs(2);
 /// The time between further first checks, whatever their host.
@@ -42,7 +42,9 @@ const SPREAD_SPACING_MIN: Duration = Duration::from_millis(10);
 const SPREAD_HOST_SPACING_MIN: Duration = Duration::from_millis(100);
 
 /// Pairs each monitor with the delay of its first check, which is the same on all agents.
-pub(super) fn spread(mut batch: Vec<&mut Fresh>) -> impl Iterator<Item = (&mut Fresh, Duration)> {
+pub(super) fn spread(
+    mut batch: Vec<&mut PendingCheck>,
+) -> impl Iterator<Item = (&mut PendingCheck, Duration)> {
     batch.sort_unstable_by_key(|pending| pending.monitor);
     let count = u32::try_from(batch.len()).unwrap_or(u32::MAX);
     let spacing = (SPREAD_OVER / count.max(1)).max(SPREAD_SPACING_MIN);
@@ -56,53 +58,53 @@ pub(super) fn spread(mut batch: Vec<&mut Fresh>) -> impl Iterator<Item = (&mut F
 
 /// A rate limiter for first checks.
 #[derive(Clone, Copy, Debug)]
-struct Pace {
+struct BurstLimiter {
     spacing: Duration,
     /// When a full [`BURST`] is available again.
-    rested_at: Duration,
+    refilled_at: Duration,
 }
 
-impl Pace {
+impl BurstLimiter {
     const fn new(spacing: Duration) -> Self {
         Self {
             spacing,
-            rested_at: Duration::ZERO,
+            refilled_at: Duration::ZERO,
         }
     }
 
     /// When the next check may start.
     fn free_at(&self) -> Duration {
-        self.rested_at.saturating_sub(self.spacing * (AT_ONCE - 1))
+        self.refilled_at.saturating_sub(self.spacing * (BURST - 1))
     }
 
     fn start(&mut self, now: Duration) {
-        self.rested_at = self.rested_at.max(now) + self.spacing;
+        self.refilled_at = self.refilled_at.max(now) + self.spacing;
     }
 }
 
 /// A monitor that is waiting for its first check. Its regular slot is also scheduled.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Fresh {
+pub(super) struct PendingCheck {
     pub(super) monitor: MonitorId,
-    pub(super) what: Ref,
+    pub(super) run_ref: RunRef,
     pub(super) host: u32,
 }
 
 /// The monitors that wait for a first check.
 #[derive(Debug)]
 pub(super) struct FirstChecks {
-    all: Pace,
+    all: BurstLimiter,
     /// The limiters of hosts with a recent first check.
-    hosts: HashMap<u32, Pace>,
+    hosts: HashMap<u32, BurstLimiter>,
     /// The last element is next.
-    waiting: Vec<Fresh>,
+    waiting: Vec<PendingCheck>,
     next_at: Duration,
 }
 
 impl Default for FirstChecks {
     fn default() -> Self {
         Self {
-            all: Pace::new(SPACING),
+            all: BurstLimiter::new(SPACING),
             hosts: HashMap::new(),
             waiting: Vec::new(),
             next_at: Duration::ZERO,
@@ -112,21 +114,22 @@ impl Default for FirstChecks {
 
 impl FirstChecks {
     /// Queues a batch ahead of all earlier ones.
-    pub(super) fn add(&mut self, mut batch: Vec<Fresh>) {
+    pub(super) fn add(&mut self, mut batch: Vec<PendingCheck>) {
         if batch.is_empty() {
             return;
         }
         // Keep one entry per monitor, however often it is edited.
         let requeued: HashSet<_> = batch.iter().map(|pending| pending.monitor).collect();
-        self.waiting.retain(|pending| !requeued.contains(&pending.monitor));
+        self.waiting
+            .retain(|pending| !requeued.contains(&pending.monitor));
         batch.sort_unstable_by_key(|pending| Reverse(pending.monitor));
         self.waiting.append(&mut batch);
         self.next_at = Duration::ZERO;
     }
 
     /// The monitors that wait for a first check.
-    pub(super) fn waiting(&self) -> HashSet<Ref> {
-        self.waiting.iter().map(|pending| pending.what).collect()
+    pub(super) fn waiting(&self) -> HashSet<RunRef> {
+        self.waiting.iter().map(|pending| pending.run_ref).collect()
     }
 
     #[cfg(test)]
@@ -141,24 +144,28 @@ impl FirstChecks {
 
     /// Dequeues the first checks that start now. Drops stale entries, whose monitor was removed or
     /// has been checked in its slot.
-    pub(super) fn take_due(&mut self, now: Duration, is_live: impl Fn(Ref) -> bool) -> Vec<Ref> {
+    pub(super) fn take_due(
+        &mut self,
+        now: Duration,
+        is_live: impl Fn(RunRef) -> bool,
+    ) -> Vec<RunRef> {
         let mut due = Vec::new();
         if self.next_at().is_none_or(|at| at > now) {
             return due;
         }
-        self.waiting.retain(|pending| is_live(pending.what));
+        self.waiting.retain(|pending| is_live(pending.run_ref));
         self.waiting.shrink_to(2 * self.waiting.len());
-        self.hosts.retain(|_, limiter| limiter.rested_at > now);
+        self.hosts.retain(|_, limiter| limiter.refilled_at > now);
         while self.all.free_at() <= now {
-            let is_free = |pending: &Fresh| self.host_free_at(pending.host) <= now;
+            let is_free = |pending: &PendingCheck| self.host_free_at(pending.host) <= now;
             let Some(at) = self.waiting.iter().rposition(is_free) else {
                 break;
             };
             let pending = self.waiting.remove(at);
             self.all.start(now);
             let host = self.hosts.entry(pending.host);
-            host.or_insert(Pace::new(HOST_SPACING)).start(now);
-            due.push(pending.what);
+            host.or_insert(BurstLimiter::new(HOST_SPACING)).start(now);
+            due.push(pending.run_ref);
         }
         let waiting = self.waiting.iter();
         let host = waiting.map(|pending| self.host_free_at(pending.host)).min();
@@ -168,6 +175,6 @@ impl FirstChecks {
 
     fn host_free_at(&self, host: u32) -> Duration {
         let limiter = self.hosts.get(&host);
-        limiter.map_or(Duration::ZERO, Pace::free_at)
+        limiter.map_or(Duration::ZERO, BurstLimiter::free_at)
     }
 }

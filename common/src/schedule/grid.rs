@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_senseless_interval_is_a_millisecond() {
+    fn the_minimum_interval_is_one_millisecond() {
         let grid = Grid::new(Duration::ZERO, Duration::from_secs(1));
         assert_eq!(grid.after(Time::from_millis(5)), Time::from_millis(6));
     }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use super::asks::AskState;
+use super::asks::RequestState;
 use super::assigned::{AssignedMonitors, Entry};
 use super::concurrency::{ConcurrencyLimits, Limits, Permit};
-use super::exchange::{Effect, Ending, Input, Load, Now, Ticket};
+use super::exchange::{Completion, Effect, Input, Load, Now, Ticket};
 use super::first::FirstChecks;
 use super::overload::{DELAY_MIN, Overload};
-use super::timers::{Ref, TimerQueue};
+use super::timers::{RunRef, TimerQueue};
 use crate::id::MonitorId;
 use crate::outcome::{Reason, ReasonCode};
 use crate::time::Time;
@@ -24,9 +24,9 @@ pub const ASKS_PER_MONITOR: usize = 4;
 /// How long the capacity stays reduced after the agent ran out of file descriptors.
 const REDUCED_FOR: Duration = Duration::from_secs(60);
 /// A timer that fires this late indicates that the process was suspended. Missed slots are skipped.
-const SLEPT_MIN: Duration = Duration::from_secs(1);
+const SUSPEND_THRESHOLD: Duration = Duration::from_secs(1);
 /// A larger difference between a slot and the wall clock indicates a clock step.
-const STEP_MIN: Duration = Duration::from_secs(1);
+const CLOCK_STEP_THRESHOLD: Duration = Duration::from_secs(1);
 /// Scheduled starts are rounded up to a multiple of this, which must divide a second. Coalescing
 /// timers saves wake-ups, a significant part of a check's cost. A longer step would inflate
 /// response times, because checks that start together delay each other.
@@ -37,7 +37,7 @@ pub(super) const START_STEP: Duration = Duration::from_millis(5);
 pub struct Scheduler {
     pub(super) assigned: AssignedMonitors,
     pub(super) first: FirstChecks,
-    pub(super) asks: HashMap<u32, AskState>,
+    pub(super) requests: HashMap<u32, RequestState>,
     /// The monitor and the nonce of each entry in `requests`.
     pub(super) nonces: BTreeSet<(MonitorId, u64)>,
     pub(super) timers: TimerQueue,
@@ -45,7 +45,7 @@ pub struct Scheduler {
     pub(super) load: Load,
     overload: Overload,
     reduced_until: Duration,
-    stamps: u32,
+    last_generation: u32,
 }
 
 impl Scheduler {
@@ -54,36 +54,37 @@ impl Scheduler {
         Self {
             assigned: AssignedMonitors::default(),
             first: FirstChecks::default(),
-            asks: HashMap::new(),
+            requests: HashMap::new(),
             timers: TimerQueue::default(),
             concurrency: ConcurrencyLimits::new(limits),
             load: Load::default(),
             nonces: BTreeSet::new(),
             overload: Overload::default(),
             reduced_until: Duration::ZERO,
-            stamps: 0,
+            last_generation: 0,
         }
     }
 
     /// Handles an input and all due timers, and appends the resulting actions to `effects`.
     pub fn on(&mut self, input: Input, now: Now, effects: &mut Vec<Effect>) {
         // Fire timers first, so that a run that has waited too long cannot start.
-        self.ring(now, effects);
+        self.fire_due_timers(now, effects);
         match input {
             Input::Assign(list) => self.assign(list, now),
             Input::Unassign(list) => self.unassign(&list),
             Input::Swap(list) => self.swap(list, now),
-            Input::Ask(request) => self.ask(request, now, effects),
+            Input::Ask(request) => self.add_request(request, now, effects),
             Input::Finished(ticket) => self.finished(ticket, now, effects),
             Input::Tick => {}
         }
         self.begin_first_checks(now);
-        self.ring(now, effects);
-        self.pump(now, effects);
-        let (assigned, requests) = (&self.assigned, &self.asks);
-        self.timers.clean(assigned.len() + requests.len(), |run_ref| {
-            is_live(assigned, requests, run_ref)
-        });
+        self.fire_due_timers(now, effects);
+        self.start_waiting(now, effects);
+        let (assigned, requests) = (&self.assigned, &self.requests);
+        self.timers
+            .clean(assigned.len() + requests.len(), |run_ref| {
+                is_live(assigned, requests, run_ref)
+            });
     }
 
     /// The monotonic deadline for the next input, such as [`Input::Tick`].
@@ -124,9 +125,9 @@ impl Scheduler {
     }
 
     /// Allocates a new generation number.
-    pub(super) fn stamp(&mut self) -> u32 {
-        self.stamps = self.stamps.wrapping_add(1);
-        self.stamps
+    pub(super) fn next_generation(&mut self) -> u32 {
+        self.last_generation = self.last_generation.wrapping_add(1);
+        self.last_generation
     }
 
     /// Schedules the first checks that the rate limits allow now.
@@ -140,36 +141,39 @@ impl Scheduler {
         }
     }
 
-    fn ring(&mut self, now: Now, effects: &mut Vec<Effect>) {
+    fn fire_due_timers(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let late = self
             .timers
             .next()
             .map_or(Duration::ZERO, |due| now.monotonic.saturating_sub(due));
-        let was_suspended = late > SLEPT_MIN;
+        let was_suspended = late > SUSPEND_THRESHOLD;
         while let Some(run_ref) = self.timers.pop_due(now.monotonic) {
-            if run_ref.asked {
-                self.ask_due(run_ref, now, effects);
+            if run_ref.on_demand {
+                self.on_demand_due(run_ref, now, effects);
             } else {
-                self.planned_due(run_ref, was_suspended, now, effects);
+                self.scheduled_due(run_ref, was_suspended, now, effects);
             }
         }
     }
 
     /// Gives free permits to waiting checks.
-    fn pump(&mut self, now: Now, effects: &mut Vec<Effect>) {
+    fn start_waiting(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if now.monotonic >= self.reduced_until {
             self.concurrency.restore_capacity();
         }
         while let Some((run_ref, permit)) = self.concurrency.next() {
-            match (is_live(&self.assigned, &self.asks, run_ref), run_ref.asked) {
+            match (
+                is_live(&self.assigned, &self.requests, run_ref),
+                run_ref.on_demand,
+            ) {
                 (false, _) => {}
-                (true, true) => self.start_asked(run_ref, permit, now, effects),
+                (true, true) => self.start_on_demand(run_ref, permit, now, effects),
                 (true, false) => {
                     let entry = self.assigned.get(run_ref.index);
                     if entry.is_some_and(|entry| now.monotonic >= entry.due + DELAY_MIN) {
                         self.overload.record_delay(now.monotonic);
                     }
-                    self.start_planned(run_ref, permit, now, effects);
+                    self.start_scheduled(run_ref, permit, now, effects);
                 }
             }
         }
@@ -177,52 +181,61 @@ impl Scheduler {
 
     fn finished(&mut self, ticket: Ticket, now: Now, effects: &mut Vec<Effect>) {
         self.concurrency.release(ticket.permit);
-        match (ticket.ending, self.assigned.find_mut(ticket.monitor)) {
-            (Some(Ending::OutOfDescriptors), _) => {
+        match (ticket.completion, self.assigned.find_mut(ticket.monitor)) {
+            (Some(Completion::OutOfDescriptors), _) => {
                 self.concurrency.reduce_capacity();
                 self.reduced_until = now.monotonic + REDUCED_FOR;
                 self.overload.record_delay(now.monotonic);
             }
-            (Some(Ending::Passed), Some(entry)) => entry.failures = 0,
-            (Some(Ending::Failed), Some(entry)) => {
+            (Some(Completion::Passed), Some(entry)) => entry.failures = 0,
+            (Some(Completion::Failed), Some(entry)) => {
                 entry.failures = entry.failures.saturating_add(1)
             }
             (None, _) | (_, None) => {}
         }
-        if ticket.of.asked {
-            self.asked_finished(&ticket, now);
+        if ticket.run_ref.on_demand {
+            self.on_demand_finished(&ticket, now);
             return;
         }
-        let Some(entry) = self.assigned.get_mut(ticket.of.index) else {
+        let Some(entry) = self.assigned.get_mut(ticket.run_ref.index) else {
             return;
         };
-        if entry.born != ticket.born {
+        if entry.initial_generation != ticket.initial_generation {
             return;
         }
         entry.running = entry.running.saturating_sub(1);
         if entry.blocked && entry.may_start() {
             entry.blocked = false;
-            let run_ref = entry.reference(ticket.of.index);
+            let run_ref = entry.reference(ticket.run_ref.index);
             self.start_or_wait(run_ref, now, effects);
         }
     }
 
     /// Handles a monitor's timer: its run is due, or has waited too long.
-    fn planned_due(&mut self, run_ref: Ref, was_suspended: bool, now: Now, effects: &mut Vec<Effect>) {
+    fn scheduled_due(
+        &mut self,
+        run_ref: RunRef,
+        was_suspended: bool,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         let Some(entry) = self.assigned.live_mut(run_ref) else {
             return;
         };
         if entry.waiting {
-            self.give_up_planned(run_ref, now, effects);
+            self.skip_scheduled(run_ref, now, effects);
             return;
         }
-        if !entry.first && entry.slot > now.wall && entry.slot.since(now.wall) <= STEP_MIN {
+        if !entry.first
+            && entry.slot > now.wall
+            && entry.slot.since(now.wall) <= CLOCK_STEP_THRESHOLD
+        {
             // The clock was set back slightly, so the slot is still in the future.
             entry.due = now.monotonic + entry.slot.since(now.wall);
             self.timers.push(round_up(entry.due), run_ref);
             return;
         }
-        rename(entry, now, &mut self.load, effects);
+        realign_slot(entry, now, &mut self.load, effects);
         if was_suspended && !entry.first {
             let next = entry.grid.after(now.wall);
             report_missed(entry, next, &mut self.load, effects);
@@ -232,20 +245,20 @@ impl Scheduler {
         }
     }
 
-    fn start_or_wait(&mut self, run_ref: Ref, now: Now, effects: &mut Vec<Effect>) {
+    fn start_or_wait(&mut self, run_ref: RunRef, now: Now, effects: &mut Vec<Effect>) {
         let Some(entry) = self.assigned.live_mut(run_ref) else {
             return;
         };
         let (may_start, permit) = (entry.may_start(), entry.permit());
         if may_start && self.concurrency.is_free(permit) {
-            self.start_planned(run_ref, permit, now, effects);
+            self.start_scheduled(run_ref, permit, now, effects);
             return;
         }
         entry.blocked = !may_start;
         if !entry.waiting {
             entry.waiting = true;
             self.load.waiting += 1;
-            self.timers.push(entry.due + entry.patience(), run_ref);
+            self.timers.push(entry.due + entry.max_wait(), run_ref);
         }
         if may_start {
             self.concurrency.wait(permit, run_ref, entry.last_started);
@@ -253,21 +266,27 @@ impl Scheduler {
     }
 
     /// Starts a scheduled run whose permit is free, and schedules the next.
-    fn start_planned(&mut self, run_ref: Ref, permit: Permit, now: Now, effects: &mut Vec<Effect>) {
+    fn start_scheduled(
+        &mut self,
+        run_ref: RunRef,
+        permit: Permit,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         let Some(entry) = self.assigned.get_mut(run_ref.index) else {
             return;
         };
         self.concurrency.take(permit);
         entry.running += 1;
         entry.last_started = now.monotonic;
-        rename(entry, now, &mut self.load, effects);
+        realign_slot(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {
-            of: run_ref,
-            born: entry.born,
+            run_ref,
+            initial_generation: entry.initial_generation,
             monitor: entry.assignment.monitor,
             permit,
-            ending: None,
+            completion: None,
         };
         effects.push(Effect::Start(entry.due_run(lateness), ticket));
         self.load.started += 1;
@@ -289,11 +308,11 @@ impl Scheduler {
         self.arm(run_ref.index, next, now);
     }
 
-    fn give_up_planned(&mut self, run_ref: Ref, now: Now, effects: &mut Vec<Effect>) {
+    fn skip_scheduled(&mut self, run_ref: RunRef, now: Now, effects: &mut Vec<Effect>) {
         let Some(entry) = self.assigned.get_mut(run_ref.index) else {
             return;
         };
-        rename(entry, now, &mut self.load, effects);
+        realign_slot(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         effects.push(Effect::Overloaded(entry.due_run(lateness)));
         self.load.skipped += 1;
@@ -316,14 +335,14 @@ impl Scheduler {
 
     /// Like [`Self::arm`], with an explicit monotonic time. `first` marks a run outside the grid.
     pub(super) fn arm_at(&mut self, index: u32, slot: Time, due: Duration, first: bool) {
-        let generation = self.stamp();
+        let generation = self.next_generation();
         let Some(entry) = self.assigned.get_mut(index) else {
             return;
         };
         if entry.waiting {
             self.load.waiting = self.load.waiting.saturating_sub(1);
         }
-        entry.stamp = generation;
+        entry.generation = generation;
         entry.slot = slot;
         entry.due = due;
         entry.first = first;
@@ -344,10 +363,15 @@ fn round_up(due: Duration) -> Duration {
 }
 
 /// Whether a reference has the current generation.
-fn is_live(assigned: &AssignedMonitors, requests: &HashMap<u32, AskState>, run_ref: Ref) -> bool {
-    if run_ref.asked {
-        requests.get(&run_ref.index)
-            .is_some_and(|request| request.stamp == run_ref.stamp)
+fn is_live(
+    assigned: &AssignedMonitors,
+    requests: &HashMap<u32, RequestState>,
+    run_ref: RunRef,
+) -> bool {
+    if run_ref.on_demand {
+        requests
+            .get(&run_ref.index)
+            .is_some_and(|request| request.generation == run_ref.generation)
     } else {
         assigned.is_live(run_ref)
     }
@@ -355,9 +379,9 @@ fn is_live(assigned: &AssignedMonitors, requests: &HashMap<u32, AskState>, run_r
 
 /// After a wall clock step, moves a due run to the matching slot on the new clock, never a future
 /// one. Reports the skipped slots.
-fn rename(entry: &mut Entry, now: Now, load: &mut Load, effects: &mut Vec<Effect>) {
+fn realign_slot(entry: &mut Entry, now: Now, load: &mut Load, effects: &mut Vec<Effect>) {
     let expected = now.wall - now.monotonic.saturating_sub(entry.due);
-    if entry.slot <= now.wall && apart(expected, entry.slot) <= STEP_MIN {
+    if entry.slot <= now.wall && abs_diff(expected, entry.slot) <= CLOCK_STEP_THRESHOLD {
         return;
     }
     if entry.first {
@@ -383,6 +407,6 @@ fn report_missed(entry: &Entry, until: Time, load: &mut Load, effects: &mut Vec<
     }
 }
 
-fn apart(one: Time, other: Time) -> Duration {
+fn abs_diff(one: Time, other: Time) -> Duration {
     one.since(other).max(other.since(one))
 }

@@ -27,10 +27,7 @@ pub enum Refusal {
         "the token is for region {token}, but the agent is configured for {agent}; use a token \
          for {agent}, or start the agent with --region {token}"
     )]
-    WrongRegion {
-        token: Region,
-        agent: Region,
-    },
+    WrongRegion { token: Region, agent: Region },
     /// The token is bound to another agent name.
     #[error(
         "the token is for the agent named `{token}`, but this agent is named `{agent}`; start the \
@@ -218,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_was_replaced_may_not_come_back() {
+    fn a_replaced_process_cannot_reconnect() {
         let agent = AgentId::from_bytes([1; 16]);
         let (old, new) = (BootId::from_bytes([1; 16]), BootId::from_bytes([2; 16]));
         let mut fences = Fences::default();

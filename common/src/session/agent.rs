@@ -45,8 +45,8 @@ pub use held::{Change, MONITORS_MAX, Upsert};
 pub use retained::{KEEP_ACKED, Limits};
 pub use saved::{Saved, SavedAssignment};
 
-use asked::Waiting;
-use held::Held;
+use asked::DeferredRequests;
+use held::AssignmentState;
 use link::Link;
 use reconnect::Reconnect;
 use retained::Retained;
@@ -162,13 +162,13 @@ pub struct AgentEnd {
     settings: Settings,
     link: Link,
     reconnect: Reconnect,
-    held: Held,
+    assignment: AssignmentState,
     retained: Retained,
     summaries: Summaries,
-    waiting: Waiting,
+    deferred: DeferredRequests,
     epoch: Option<Epoch>,
     ttl: Duration,
-    away_since: Option<Time>,
+    disconnected_since: Option<Time>,
     contact: Contact,
     /// A saved assignment that has been neither applied nor superseded.
     fallback: Option<SavedAssignment>,
@@ -184,12 +184,12 @@ impl AgentEnd {
             settings,
             link: Link::Down { retry_at: now },
             reconnect: Reconnect::default(),
-            held: Held::new(MONITORS_MAX),
+            assignment: AssignmentState::new(MONITORS_MAX),
             summaries: Summaries::default(),
-            waiting: Waiting::default(),
+            deferred: DeferredRequests::default(),
             epoch: None,
             ttl: ASSIGNMENT_TTL,
-            away_since: Some(now),
+            disconnected_since: Some(now),
             contact: Contact::Expected,
             fallback: None,
             is_stopping: false,
@@ -212,7 +212,7 @@ impl AgentEnd {
             }
             Input::Missed(gap) => self.missed(gap, now),
             Input::Applied { position, rejects } => {
-                self.held.rejected(rejects);
+                self.assignment.rejected(rejects);
                 self.acknowledge(position, out);
             }
             Input::BackfillAcked(ack) => self.backfill_acked(&ack, now, out),
@@ -221,13 +221,15 @@ impl AgentEnd {
             Input::Tick => {}
         }
         self.fall_back(now, out);
-        self.due(now, out);
+        self.run_timers(now, out);
     }
 
     /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        let expiry = self.away_since.filter(|_| self.held.position().is_some());
+        let expiry = self
+            .disconnected_since
+            .filter(|_| self.assignment.position().is_some());
         let expiry = expiry.map(|since| since + self.ttl);
         self.link.next_wake().into_iter().chain(expiry).min()
     }
@@ -241,7 +243,7 @@ impl AgentEnd {
     /// The version of the current assignment.
     #[must_use]
     pub const fn position(&self) -> Option<Position> {
-        self.held.position()
+        self.assignment.position()
     }
 
     /// The number of unacknowledged results.

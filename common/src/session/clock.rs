@@ -12,7 +12,7 @@ use crate::time::Time;
 /// The number of recent samples to keep.
 const SAMPLES: usize = 8;
 /// The samples required before skew is reported, because a single one may have been delayed.
-const SURE_AFTER: usize = 2;
+const SAMPLES_MIN: usize = 2;
 /// The largest clock skew that is not reported.
 pub const TOLERATED: Duration = Duration::from_secs(5);
 
@@ -56,9 +56,13 @@ impl Offset {
     /// behind.
     #[must_use]
     pub fn is_future(&self, agent_time: Time, now: Time) -> bool {
-        let has_enough_samples = self.samples.len() >= SURE_AFTER;
+        let has_enough_samples = self.samples.len() >= SAMPLES_MIN;
         let local_time = self.to_ours(agent_time);
-        (if has_enough_samples { local_time } else { local_time.min(agent_time) }) > now + TOLERATED
+        (if has_enough_samples {
+            local_time
+        } else {
+            local_time.min(agent_time)
+        }) > now + TOLERATED
     }
 
     /// The skew in milliseconds, if it exceeds the tolerance and there are enough samples.
@@ -66,7 +70,7 @@ impl Offset {
     pub fn off_by(&self) -> Option<i64> {
         let ahead = self.ahead_millis();
         let is_skewed = u128::from(ahead.unsigned_abs()) > TOLERATED.as_millis();
-        (is_skewed && self.samples.len() >= SURE_AFTER).then_some(ahead)
+        (is_skewed && self.samples.len() >= SAMPLES_MIN).then_some(ahead)
     }
 }
 
@@ -75,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hello_that_waited_puts_no_slot_into_the_future() {
+    fn a_delayed_hello_does_not_move_slots_into_the_future() {
         let (now, waited) = (Time::from_secs(100), Duration::from_secs(9));
         let mut offset = Offset::default();
         offset.note(now - waited, now);
@@ -89,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_message_does_not_put_a_clock_off() {
+    fn a_delayed_message_is_not_clock_skew() {
         let mut offset = Offset::default();
         offset.note(Time::from_secs(100), Time::from_secs(120));
         assert_eq!(offset.off_by(), None);

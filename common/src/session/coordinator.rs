@@ -138,14 +138,14 @@ pub struct CoordinatorEnd {
     judge: Judge,
     position: Position,
     snapshot: Transfer,
-    behind: u32,
+    stale_keepalives: u32,
     next_seq: u64,
     durable: u64,
     refused: VecDeque<Refused>,
-    asks: u64,
-    last_heard: Time,
-    next_pulse: Time,
-    clock_off: bool,
+    summary_requests: u64,
+    last_received: Time,
+    next_keepalive: Time,
+    clock_skewed: bool,
     closed: bool,
 }
 
@@ -182,14 +182,14 @@ impl CoordinatorEnd {
             },
             position,
             snapshot: Transfer::Done,
-            behind: 0,
+            stale_keepalives: 0,
             next_seq: FIRST_SEQ,
             durable: FIRST_SEQ - 1,
             refused: VecDeque::new(),
-            asks: 0,
-            last_heard: now,
-            next_pulse: now + PULSE,
-            clock_off: false,
+            summary_requests: 0,
+            last_received: now,
+            next_keepalive: now + PULSE,
+            clock_skewed: false,
             closed: false,
         };
         if !resumes {
@@ -205,33 +205,35 @@ impl CoordinatorEnd {
         }
         match input {
             Input::Received(message) => {
-                self.last_heard = now;
+                self.last_received = now;
                 self.received(message, now, out);
             }
             Input::Delta(delta) => self.delta(delta, out),
-            Input::Snapshot(snapshot) => self.fetched(snapshot, out),
-            Input::CheckNow(request) => out.push(Effect::Send(CoordinatorMessage::CheckNow(request))),
-            Input::AskSummary(monitors) => self.ask_summary(monitors, out),
+            Input::Snapshot(snapshot) => self.on_snapshot(snapshot, out),
+            Input::CheckNow(request) => {
+                out.push(Effect::Send(CoordinatorMessage::CheckNow(request)))
+            }
+            Input::AskSummary(monitors) => self.request_summary(monitors, out),
             Input::Durable(seq) => self.durable(seq, out),
             Input::Leave(reason) => self.leave(reason, out),
             Input::Tick => {}
         }
-        self.due(now, out);
+        self.run_timers(now, out);
     }
 
     /// Shifts all deadlines after a wall clock step (backward if negative), so that the remaining
     /// times are unchanged.
     pub fn clock_stepped(&mut self, by_millis: i64) {
         let moved = |at: Time| Time::from_millis(at.as_millis().saturating_add(by_millis));
-        self.last_heard = moved(self.last_heard);
-        self.next_pulse = moved(self.next_pulse);
+        self.last_received = moved(self.last_received);
+        self.next_keepalive = moved(self.next_keepalive);
         self.judge.offset.stepped(by_millis);
     }
 
     /// When the next [`Input::Tick`] is due.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
-        (!self.closed).then(|| self.next_pulse.min(self.silent_at()))
+        (!self.closed).then(|| self.next_keepalive.min(self.idle_deadline()))
     }
 
     /// The validator for this agent's results, which Backfill also uses.
@@ -251,11 +253,11 @@ impl CoordinatorEnd {
             AgentMessage::Hello(_) => self.close(Closed::SecondHello, out),
             AgentMessage::Summary { entries, .. } => self.summary(entries, out),
             AgentMessage::Results(batch) => self.results(batch, now, out),
-            AgentMessage::Pulse(pulse) => self.pulse(pulse, now, out),
+            AgentMessage::Pulse(pulse) => self.on_keepalive(pulse, now, out),
             AgentMessage::AssignmentAck { applied, rejects } => {
                 if applied == self.position {
                     self.snapshot = Transfer::Done;
-                    self.behind = 0;
+                    self.stale_keepalives = 0;
                 }
                 out.push(Effect::Rejected(rejects));
             }
@@ -266,7 +268,7 @@ impl CoordinatorEnd {
                 }
                 out.push(Effect::Answer { nonce, answer });
             }
-            AgentMessage::AskSnapshot => self.want_snapshot(out),
+            AgentMessage::AskSnapshot => self.request_snapshot(out),
         }
     }
 
@@ -312,24 +314,24 @@ impl CoordinatorEnd {
         }
     }
 
-    fn ask_summary(&mut self, monitors: Vec<MonitorId>, out: &mut Vec<Effect>) {
-        self.asks += 1;
-        let ask = self.asks;
+    fn request_summary(&mut self, monitors: Vec<MonitorId>, out: &mut Vec<Effect>) {
+        self.summary_requests += 1;
+        let ask = self.summary_requests;
         out.push(Effect::Send(CoordinatorMessage::AskSummary {
             ask,
             monitors,
         }));
     }
 
-    fn pulse(&mut self, pulse: Pulse, now: Time, out: &mut Vec<Effect>) {
+    fn on_keepalive(&mut self, pulse: Pulse, now: Time, out: &mut Vec<Effect>) {
         self.judge.offset.note(pulse.clock, now);
         let skew = self.judge.offset.off_by();
-        if skew.is_some() != self.clock_off {
-            self.clock_off = skew.is_some();
+        if skew.is_some() != self.clock_skewed {
+            self.clock_skewed = skew.is_some();
             out.push(Effect::ClockOff(skew));
         }
         out.push(Effect::Health(pulse.health));
-        self.compare(pulse.have, out);
+        self.check_position(pulse.have, out);
     }
 
     fn leave(&mut self, reason: Leave, out: &mut Vec<Effect>) {
@@ -337,26 +339,29 @@ impl CoordinatorEnd {
             Leave::Drain => DRAIN_WINDOW,
             Leave::Replaced | Leave::Revoked => Duration::ZERO,
         };
-        out.push(Effect::Send(CoordinatorMessage::GoAway { window, why: reason }));
+        out.push(Effect::Send(CoordinatorMessage::GoAway {
+            window,
+            why: reason,
+        }));
         if reason != Leave::Drain {
             self.close(Closed::Left(reason), out);
         }
     }
 
-    fn due(&mut self, now: Time, out: &mut Vec<Effect>) {
+    fn run_timers(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.closed {
             return;
         }
-        if self.silent_at() <= now {
+        if self.idle_deadline() <= now {
             self.close(Closed::Silent, out);
-        } else if self.next_pulse <= now {
-            self.next_pulse = now + PULSE;
+        } else if self.next_keepalive <= now {
+            self.next_keepalive = now + PULSE;
             out.push(Effect::Send(CoordinatorMessage::Pulse { clock: now }));
         }
     }
 
-    fn silent_at(&self) -> Time {
-        self.last_heard + PULSE * PULSES_MISSED
+    fn idle_deadline(&self) -> Time {
+        self.last_received + PULSE * PULSES_MISSED
     }
 
     fn close(&mut self, reason: Closed, out: &mut Vec<Effect>) {

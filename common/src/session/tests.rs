@@ -20,7 +20,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_the_wire_does_both_ends_agree_after_quiet_and_nothing_acked_is_lost(
+    fn both_ends_converge_after_network_faults_and_no_acked_result_is_lost(
         steps in proptest::collection::vec(step(), 1..120),
     ) {
         let limits = Limits::DEFAULT;
@@ -45,7 +45,7 @@ proptest! {
     }
 
     #[test]
-    fn what_an_agent_retains_is_bounded_and_whatever_it_drops_is_counted(
+    fn the_result_buffer_is_bounded_and_dropped_results_are_counted(
         steps in proptest::collection::vec(step(), 1..120),
     ) {
         let limits = Limits { count: 16, bytes: usize::MAX };
@@ -64,7 +64,7 @@ proptest! {
 }
 
 #[test]
-fn a_lost_delta_heals_within_two_pulses() {
+fn a_lost_delta_is_repaired_within_two_keepalives() {
     let mut world = World::new(Limits::DEFAULT);
     world.quiet();
     world.take(Step::LoseDelta(1));

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::civil::{self, Date, DateTime};
 use jiff::tz::TimeZone;
 
-use super::schedule::readings;
+use super::schedule::possible_instants;
 use super::{End, Schedule, Silence, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use crate::id::{ProjectId, SilenceId};
@@ -19,7 +19,7 @@ use crate::time::Time;
 use crate::time_input::TimeInput;
 
 /// The longest continuous silence, so that a forgotten one ends.
-const LONGEST: Duration = Duration::from_hours(30 * 24);
+const DURATION_MAX: Duration = Duration::from_hours(30 * 24);
 /// Longest reason, in characters.
 const REASON_MAX: usize = 200;
 /// Longest announcement, in characters.
@@ -115,7 +115,7 @@ impl SilenceDraft {
         }
         let announcement = self.announcement(&mut problems);
         let monitors = route::monitors(&self.monitors, names, &mut problems);
-        let severity = route::words("severity", &self.severity, &mut problems);
+        let severity = route::parse_each("severity", &self.severity, &mut problems);
         let channels = route::channels("channel", &self.channels, names, &mut problems);
         let zone = self.zone(&mut Problems::none());
         match schedule {
@@ -170,13 +170,13 @@ impl SilenceDraft {
 
     /// Whether `at` includes a date.
     pub(super) fn has_start_date(&self) -> bool {
-        let at = local("at", &self.at, &TimeZone::UTC, &mut Problems::none());
+        let at = parse_local("at", &self.at, &TimeZone::UTC, &mut Problems::none());
         at.is_some_and(|at| at.date.is_some())
     }
 
     /// The schedule, without the limits of [`Self::bounded`]. `None` if it ends before it starts.
     pub(super) fn resolve(&self, now: Time) -> Result<Option<Schedule>, Problems> {
-        let mut problems = self.contradictions();
+        let mut problems = self.check_combinations();
         let zone = self.zone(&mut problems);
         self.schedule_in(zone, problems, now)
     }
@@ -187,7 +187,7 @@ impl SilenceDraft {
     /// # Errors
     /// Everything that is wrong with the schedule.
     pub fn schedule_in_zone(&self, zone: TimeZone, now: Time) -> Result<Schedule, Problems> {
-        let schedule = self.schedule_in(zone, self.contradictions(), now)?;
+        let schedule = self.schedule_in(zone, self.check_combinations(), now)?;
         self.bounded(schedule, now)
     }
 
@@ -197,12 +197,12 @@ impl SilenceDraft {
         mut problems: Problems,
         now: Time,
     ) -> Result<Option<Schedule>, Problems> {
-        let at = local("at", &self.at, &zone, &mut problems);
-        let until = local("until", &self.until, &zone, &mut problems);
+        let at = parse_local("at", &self.at, &zone, &mut problems);
+        let until = parse_local("until", &self.until, &zone, &mut problems);
         let clock =
             zone.to_datetime(Timestamp::from_millisecond(now.as_millis()).unwrap_or_default());
         let start = at.map(|at| at.date.unwrap_or(clock.date()).to_datetime(at.time));
-        let cron = self.starts(start, &zone, &mut problems);
+        let cron = self.recurrence(start, &zone, &mut problems);
         let end_date = until.and_then(|until| Some(until.date?.to_datetime(until.time)));
         if cron.is_some() && end_date.is_some() {
             problems.add(
@@ -223,7 +223,7 @@ impl SilenceDraft {
         let window = |start: DateTime| {
             let mut window = end.window(start, &zone)?;
             if let Some(end) = end_date {
-                window.ends_at = readings(end, &zone)?.1;
+                window.ends_at = possible_instants(end, &zone)?.1;
             }
             Some(window)
         };
@@ -258,7 +258,7 @@ impl SilenceDraft {
     }
 
     /// Checks for missing and conflicting settings.
-    fn contradictions(&self) -> Problems {
+    fn check_combinations(&self) -> Problems {
         let mut problems = Problems::none();
         match (self.span, self.until.is_empty()) {
             (None, true) => problems.add(
@@ -304,7 +304,7 @@ impl SilenceDraft {
     }
 
     /// The cron schedule of a recurring silence.
-    fn starts(
+    fn recurrence(
         &self,
         first: Option<DateTime>,
         zone: &TimeZone,
@@ -347,7 +347,7 @@ impl SilenceDraft {
             None => ("until", self.until.clone()),
         };
         match schedule.and_then(|schedule| Some((longest_run(&schedule, now)?, schedule))) {
-            Some((span, schedule)) if span <= LONGEST => return Ok(schedule),
+            Some((span, schedule)) if span <= DURATION_MAX => return Ok(schedule),
             Some(_) => problems.add(
                 field,
                 format!("with `{value}`, the silence lasts more than 30 days without a break"),
@@ -382,7 +382,7 @@ fn longest_run(schedule: &Schedule, now: Time) -> Option<Duration> {
     lengths.max()
 }
 
-fn local(field: &str, raw: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {
+fn parse_local(field: &str, raw: &str, zone: &TimeZone, problems: &mut Problems) -> Option<Local> {
     if raw.is_empty() {
         return None;
     }

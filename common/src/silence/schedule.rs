@@ -49,13 +49,15 @@ pub enum End {
 impl End {
     /// The window that starts at a local time.
     pub(super) fn window(self, start: DateTime, zone: &TimeZone) -> Option<Window> {
-        let (starts_at, later) = readings(start, zone)?;
+        let (starts_at, later) = possible_instants(start, zone)?;
         let ends_at = match self {
             Self::After(span) => later + span,
             Self::At(time) if time > start.time() => {
-                readings(start.date().to_datetime(time), zone)?.1
+                possible_instants(start.date().to_datetime(time), zone)?.1
             }
-            Self::At(time) => readings(start.date().tomorrow().ok()?.to_datetime(time), zone)?.1,
+            Self::At(time) => {
+                possible_instants(start.date().tomorrow().ok()?.to_datetime(time), zone)?.1
+            }
         };
         Some(Window { starts_at, ends_at })
     }
@@ -103,7 +105,7 @@ impl fmt::Display for Schedule {
 }
 
 /// The earliest and latest instant that a local time can denote. They differ only at a DST change.
-pub(super) fn readings(local: DateTime, zone: &TimeZone) -> Option<(Time, Time)> {
+pub(super) fn possible_instants(local: DateTime, zone: &TimeZone) -> Option<(Time, Time)> {
     let ambiguous = zone.to_ambiguous_timestamp(local);
     let time = |stamp: jiff::Timestamp| Time::from_millis(stamp.as_millisecond());
     Some((

@@ -67,7 +67,7 @@ fn windows(flags: &str) -> String {
 }
 
 #[test]
-fn starts_and_ends_mean_what_people_mean() {
+fn start_and_end_times_resolve_to_the_expected_windows() {
     for (flags, expected) in [
         ("for=30d", "01-15T23:00 30d"),
         ("until=7:00", "01-15T23:00 8h"),
@@ -94,7 +94,7 @@ fn starts_and_ends_mean_what_people_mean() {
 }
 
 #[test]
-fn a_time_that_is_missing_or_comes_twice_is_covered_in_both_readings() {
+fn a_window_covers_both_interpretations_of_a_skipped_or_repeated_time() {
     for (zone, at, expected) in [
         (
             "Europe/Berlin",
@@ -143,7 +143,7 @@ fn a_time_that_is_missing_or_comes_twice_is_covered_in_both_readings() {
 }
 
 #[test]
-fn all_that_is_wrong_is_said_at_once() {
+fn all_validation_errors_are_reported_together() {
     for (flags, parts) in [
         (
             "monitor=none;at=25:00;tz=Berlin;every=hourly",
@@ -173,7 +173,7 @@ fn all_that_is_wrong_is_said_at_once() {
 }
 
 #[test]
-fn one_that_was_ended_keeps_its_past() {
+fn an_ended_silence_keeps_its_past_windows() {
     let (now, ended) = (time(NOW), time("2027-01-16T01:00:00Z"));
     let mut silence = made("at=22:00;until=07:00;every=daily", now).unwrap();
     silence.ended_at = Some(ended);

@@ -20,7 +20,7 @@ pub(super) struct Agent {
     pub(super) region: Region,
     pub(super) unassigned_at: Option<Time>,
     /// The check hash of its latest result.
-    pub(super) meaning: Option<Meaning>,
+    pub(super) check_hash: Option<Meaning>,
     is_connected: bool,
     streak: Option<Streak>,
     /// The latest conclusive outcome, if it was backfilled.
@@ -44,7 +44,7 @@ impl Agent {
             id,
             region,
             unassigned_at: None,
-            meaning: None,
+            check_hash: None,
             is_connected: true,
             streak: None,
             unreported: None,

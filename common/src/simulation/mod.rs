@@ -116,7 +116,7 @@ pub struct Simulation {
     running: Vec<RecordedResult>,
     check_duration_max: Duration,
     /// The hash of today's check. Results of earlier checks are replayed under it.
-    meaning: Meaning,
+    check_hash: Meaning,
     /// The hash of the check at the simulated time, and the start of its first result.
     active_check: Option<(Meaning, Time)>,
     first_result_at: Option<Time>,
@@ -143,7 +143,7 @@ impl Simulation {
             batch_length: batch_length(&scenario, start),
             running: Vec::new(),
             check_duration_max: monitor.spec.timeout.max(CHECK_DURATION_MAX),
-            meaning: monitor.spec.meaning(),
+            check_hash: monitor.spec.meaning(),
             active_check: None,
             first_result_at: None,
             results_in_period: 0,
@@ -176,8 +176,15 @@ impl Simulation {
         results.append(&mut self.running);
         // The engine receives a result when its check ends.
         let (limit, until) = (self.check_duration_max, self.period.to);
-        let arrival = |recorded: &RecordedResult| recorded.result.started + recorded.result.took.min(limit);
-        results.sort_by_cached_key(|recorded| (arrival(recorded), recorded.result.started, recorded.result.agent));
+        let arrival =
+            |recorded: &RecordedResult| recorded.result.started + recorded.result.took.min(limit);
+        results.sort_by_cached_key(|recorded| {
+            (
+                arrival(recorded),
+                recorded.result.started,
+                recorded.result.agent,
+            )
+        });
         if batch.to < until {
             let ended = results.partition_point(|recorded| arrival(recorded) < batch.to);
             self.running = results.split_off(ended);
@@ -240,7 +247,7 @@ impl Simulation {
         if !self.follow_check_edits(recorded) {
             return;
         }
-        recorded.result.meaning = self.meaning;
+        recorded.result.meaning = self.check_hash;
 
         let now = self.replays[0].now();
         let Some(agent) = self.agents.get_mut(&id) else {
@@ -264,11 +271,11 @@ impl Simulation {
             return false;
         };
         let is_edit = check_hash != active;
-        let may_lag = agent.meaning != Some(active) && started < since + PROPAGATION_MAX;
+        let may_lag = agent.check_hash != Some(active) && started < since + PROPAGATION_MAX;
         if is_edit && (recorded.backfilled || may_lag || started < since) {
             return false;
         }
-        agent.meaning = Some(check_hash);
+        agent.check_hash = Some(check_hash);
         if is_edit {
             self.active_check = Some((check_hash, started));
             self.agents.values_mut().for_each(Agent::forget_results);

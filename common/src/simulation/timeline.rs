@@ -71,7 +71,10 @@ impl Timeline {
 
 fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Time, Change)> {
     let mut edges = Vec::new();
-    for assignment in assignments.iter().filter(|assignment| assignment.until != Some(assignment.from)) {
+    for assignment in assignments
+        .iter()
+        .filter(|assignment| assignment.until != Some(assignment.from))
+    {
         edges.push((assignment.from, true, assignment));
         edges.extend(assignment.until.map(|until| (until, false, assignment)));
     }
@@ -103,7 +106,10 @@ fn assignment_changes(monitor: &Monitor, assignments: &[Assignment]) -> Vec<(Tim
         }
         for &(_, starts, assignment) in group {
             if starts {
-                changes.push((at, Change::Assigned(assignment.agent, assignment.region.clone())));
+                changes.push((
+                    at,
+                    Change::Assigned(assignment.agent, assignment.region.clone()),
+                ));
             } else if !intervals.contains_key(&assignment.agent) {
                 changes.push((at, Change::Unassigned(assignment.agent)));
             }

@@ -22,7 +22,7 @@ pub const ENTRIES_MAX: usize = 200;
 const TEXT_MAX: usize = 100;
 const NOTIFY_AFTER_MAX: Duration = Duration::from_hours(24);
 /// The path prefix of status pages, which may also be the coordinator's base path.
-const PAGES: &str = "/status";
+const PAGES_PREFIX: &str = "/status";
 
 /// An unvalidated status page. Empty fields take their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -100,12 +100,12 @@ impl StatusPageDraft {
         let slug = self.slug(public_url.as_ref(), &mut problems);
         let title = line("title", &self.title, &mut problems);
         let entries = self.entries(context, &mut problems);
-        let logo = given(&self.logo).map(|url| Logo::parse(url)?.displayable());
-        let logo = noted("logo", logo, "use a valid PNG or SVG file", &mut problems);
-        let accent = given(&self.accent).map(Accent::parse);
-        let accent = noted("accent", accent, "", &mut problems);
-        let language = given(&self.language).map(str::parse::<Language>);
-        let language = noted("language", language, "", &mut problems);
+        let logo = non_empty(&self.logo).map(|url| Logo::parse(url)?.displayable());
+        let logo = ok_or_record("logo", logo, "use a valid PNG or SVG file", &mut problems);
+        let accent = non_empty(&self.accent).map(Accent::parse);
+        let accent = ok_or_record("accent", accent, "", &mut problems);
+        let language = non_empty(&self.language).map(str::parse::<Language>);
+        let language = ok_or_record("language", language, "", &mut problems);
         let host = self.host(public_url.as_ref(), &mut problems);
         let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);
         if notify_after > NOTIFY_AFTER_MAX {
@@ -142,16 +142,16 @@ impl StatusPageDraft {
         let slug = match Slug::parse(&self.slug) {
             Ok(slug) => slug,
             Err(error) => {
-                let message = format!("`{}` is not a valid status page name", cut(&self.slug));
+                let message = format!("`{}` is not a valid status page name", excerpt(&self.slug));
                 problems.add("name", message, error.to_string());
                 return None;
             }
         };
         // With this base path, the page's URL would be indistinguishable from a dashboard page.
-        let is_hidden = public_url.is_some_and(|url| BasePath::of(url).to_string() == PAGES)
+        let is_hidden = public_url.is_some_and(|url| BasePath::of(url).to_string() == PAGES_PREFIX)
             && is_served(&format!("/{slug}"));
         if is_hidden {
-            let message = format!("`{slug}` conflicts with a dashboard page under {PAGES}");
+            let message = format!("`{slug}` conflicts with a dashboard page under {PAGES_PREFIX}");
             problems.add("name", message, "choose another name");
         }
         Some(slug)
@@ -192,12 +192,12 @@ impl StatusPageDraft {
 
     fn host(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<String> {
         const WRITE: &str = "use a hostname such as status.example.com";
-        let host = given(&self.host)?;
+        let host = non_empty(&self.host)?;
         let mut refuse = |message: String, remedy: &str| {
             problems.add("host", message, remedy);
             None
         };
-        let shown = cut(host);
+        let shown = excerpt(host);
         let name = match server_names::canonical(host) {
             Ok(name) => name,
             Err(error) => return refuse(format!("`{shown}` {error}"), WRITE),
@@ -259,7 +259,10 @@ fn entry(
             "check the spelling, or create it first (entry format: [GROUP/]NAME[=PUBLIC NAME])"
                 .to_owned()
         };
-        let message = format!("monitor or heartbeat `{}` does not exist", cut(parts.name));
+        let message = format!(
+            "monitor or heartbeat `{}` does not exist",
+            excerpt(parts.name)
+        );
         problems.add_dangling("monitors", message, remedy);
         return None;
     };
@@ -279,7 +282,7 @@ fn label(entry: &str, text: &str, problems: &mut Problems) -> Option<String> {
     let is_valid =
         (1..=TEXT_MAX).contains(&text.chars().count()) && !text.chars().any(char::is_control);
     if !is_valid {
-        let message = format!("`{}` is not a valid entry", cut(entry));
+        let message = format!("`{}` is not a valid entry", excerpt(entry));
         let remedy = format!(
             "use [GROUP/]NAME[=PUBLIC NAME]; the group and public name must have 1 to {TEXT_MAX} \
              characters on a single line"
@@ -298,7 +301,7 @@ fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
             true => "is required".to_owned(),
             false => format!(
                 "`{}` is too long or contains control characters",
-                cut(&text)
+                excerpt(&text)
             ),
         };
         let remedy = format!("use 1 to {TEXT_MAX} characters on a single line");
@@ -307,23 +310,24 @@ fn line(field: &str, text: &str, problems: &mut Problems) -> Option<String> {
     is_valid.then(|| text.into_owned())
 }
 
-fn given(text: &str) -> Option<&str> {
+fn non_empty(text: &str) -> Option<&str> {
     Some(text.trim()).filter(|text| !text.is_empty())
 }
 
-fn noted<T, E: ToString>(
+fn ok_or_record<T, E: ToString>(
     field: &str,
     parsed: Option<Result<T, E>>,
     remedy: &str,
     problems: &mut Problems,
 ) -> Option<T> {
     let parsed = parsed?;
-    parsed.map_err(|error| problems.add(field, error.to_string(), remedy))
+    parsed
+        .map_err(|error| problems.add(field, error.to_string(), remedy))
         .ok()
 }
 
 /// The start of a rejected value for an error message, with control characters escaped.
-fn cut(text: &str) -> String {
+fn excerpt(text: &str) -> String {
     let escaped = |c: char| match c.is_control() {
         true => c.escape_default().to_string(),
         false => c.to_string(),

@@ -110,7 +110,8 @@ impl StatusPage {
             url.set_path("/");
             Some(url.into())
         });
-        custom.unwrap_or_else(|| format!("{}/status/{}", public_url.trim_end_matches('/'), self.slug))
+        custom
+            .unwrap_or_else(|| format!("{}/status/{}", public_url.trim_end_matches('/'), self.slug))
     }
 }
 
@@ -136,7 +137,9 @@ impl Slug {
             return Ok(Self(text.to_owned()));
         }
         let suggestion: String = text.to_lowercase().chars().take(SLUG_MAX).collect();
-        let words = suggestion.split(|c| !fits(c)).filter(|word| !word.is_empty());
+        let words = suggestion
+            .split(|c| !fits(c))
+            .filter(|word| !word.is_empty());
         let suggestion = words.collect::<Vec<_>>().join("-");
         Err(InvalidSlug(match suggestion.as_str() {
             "" => "acme".to_owned(),

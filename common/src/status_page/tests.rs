@@ -123,7 +123,7 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
 }
 
 #[test]
-fn all_that_is_wrong_with_a_page_is_said_at_once() {
+fn all_validation_errors_are_reported_together() {
     let error = check(&StatusPageDraft {
         slug: "Acme & Co".to_owned(),
         title: " ".to_owned(),
@@ -150,7 +150,7 @@ fn all_that_is_wrong_with_a_page_is_said_at_once() {
 }
 
 #[test]
-fn a_host_name_is_one_pages_alone() {
+fn a_custom_domain_belongs_to_one_page() {
     let with = |host: &str| {
         check(&StatusPageDraft {
             host: host.to_owned(),
@@ -178,7 +178,7 @@ fn a_host_name_is_one_pages_alone() {
 }
 
 #[test]
-fn a_page_stands_as_its_worst_entry() {
+fn a_page_has_the_status_of_its_worst_entry() {
     for (entries, is_open, stands) in [
         (&[Up, Up][..], false, Up),
         (&[Up, Unknown], false, Unknown),
@@ -194,7 +194,7 @@ fn a_page_stands_as_its_worst_entry() {
 }
 
 #[test]
-fn white_text_on_an_accent_is_easy_to_read() {
+fn an_accent_color_must_contrast_with_white_text() {
     let read = |text: &str| Accent::parse(text).map(|accent| accent.to_string());
     assert_eq!(read("#1F5F8B").unwrap(), "#1f5f8b");
     assert_eq!(read(" 036 ").unwrap(), "#003366");
@@ -210,7 +210,7 @@ fn white_text_on_an_accent_is_easy_to_read() {
 }
 
 #[test]
-fn a_logo_is_known_by_what_it_holds() {
+fn the_logo_format_is_detected_from_its_contents() {
     let svg = b"\xef\xbb\xbf<?xml version=\"1.0\"?><svg xmlns=\"http://www.w3.org/2000/svg\"/>";
     let logo = Logo::of(svg).unwrap();
     assert_eq!(logo.kind, LogoKind::Svg);
@@ -287,7 +287,7 @@ fn posts_up_to_a_resolved_one_are_a_notice() {
 }
 
 #[test]
-fn a_text_is_kept_as_it_was_meant() {
+fn post_text_is_normalized() {
     assert_eq!(text(" a\r\nb\r").unwrap(), "a\nb");
     assert!(text("\n").unwrap_err().contains("empty"));
     assert!(text("a\u{1b}[0m").unwrap_err().contains("U+001B"));

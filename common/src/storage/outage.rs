@@ -62,7 +62,7 @@ impl Outage {
         let cause = cause(summary, Vec::new(), self.since);
         let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
         incident.id = self.id;
-        let entries = immediate_rows(&mut incident, routing, now);
+        let entries = immediate_entries(&mut incident, routing, now);
         (incident, entries)
     }
 }
@@ -80,10 +80,10 @@ pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) ->
         epoch: Epoch::from_bytes(*incident.id.as_bytes()),
         ..routing.clone()
     };
-    immediate_rows(&mut incident, &routing, now)
+    immediate_entries(&mut incident, &routing, now)
 }
 
-fn immediate_rows(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<Row> {
+fn immediate_entries(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<Row> {
     let mut entries = plan(incident, &[], routing, now, &mut || 0);
     entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
     entries

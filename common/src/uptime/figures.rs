@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_is_rounded_down_and_none_of_nothing() {
+    fn a_percentage_is_rounded_down_and_undefined_for_a_zero_total() {
         let percent = |part, whole| {
             let millis = Duration::from_millis;
             Percent::of(millis(part), millis(whole)).map(|share| share.to_string())

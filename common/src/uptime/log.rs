@@ -15,17 +15,17 @@ use crate::time::Time;
 pub struct UptimeLog {
     /// When the engine ran.
     ran: Spans,
-    pub(super) past: HashMap<MonitorId, Past>,
+    pub(super) histories: HashMap<MonitorId, MonitorHistory>,
     /// The time of the latest mark since startup.
     last: Option<Time>,
 }
 
 /// The uptime history of one monitor or heartbeat.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Past {
-    pub(super) unjudged: Spans,
+pub(super) struct MonitorHistory {
+    pub(super) unevaluated: Spans,
     /// The start of the ongoing unevaluated period.
-    pub(super) unjudged_since: Option<Time>,
+    pub(super) unevaluated_since: Option<Time>,
     /// End times, keyed by start and incident. A flapping monitor can have many.
     pub(super) outages: BTreeMap<(Time, IncidentId), Option<Time>>,
 }
@@ -46,17 +46,18 @@ impl UptimeLog {
         match what {
             Marked::Running => span.into_iter().for_each(|span| self.ran.add(span)),
             Marked::Unjudged(id) => {
-                let history = self.past.entry(id).or_default();
+                let history = self.histories.entry(id).or_default();
                 match span {
-                    None => history.unjudged_since = Some(from),
+                    None => history.unevaluated_since = Some(from),
                     Some(span) => {
-                        history.unjudged.add(span);
-                        history.unjudged_since = history.unjudged_since.filter(|since| *since != from);
+                        history.unevaluated.add(span);
+                        history.unevaluated_since =
+                            history.unevaluated_since.filter(|since| *since != from);
                     }
                 }
             }
             Marked::Down(id, incident) => {
-                let history = self.past.entry(id).or_default();
+                let history = self.histories.entry(id).or_default();
                 history.outages.insert((from, incident), to);
             }
         }
@@ -67,7 +68,7 @@ impl UptimeLog {
         let Subject::Monitor(facts) = &incident.subject else {
             return;
         };
-        if let Some(history) = self.past.get_mut(&facts.id) {
+        if let Some(history) = self.histories.get_mut(&facts.id) {
             history.outages.retain(|(_, id), _| *id != incident.id);
         }
         for outage in outages(incident) {
@@ -84,7 +85,7 @@ impl UptimeLog {
             all.iter()
                 .filter_map(|(id, evaluation)| self.change(*id, *evaluation, now)),
         );
-        let removed = self.past.keys().filter(|id| !all.contains_key(id));
+        let removed = self.histories.keys().filter(|id| !all.contains_key(id));
         marks.extend(removed.filter_map(|id| self.change(*id, Judged::Yes, now)));
         marks
     }
@@ -96,7 +97,9 @@ impl UptimeLog {
         let Some(last) = self.last else {
             return Vec::new();
         };
-        let evaluated = all.iter().filter(|(_, evaluation)| **evaluation == Judged::Yes);
+        let evaluated = all
+            .iter()
+            .filter(|(_, evaluation)| **evaluation == Judged::Yes);
         evaluated
             .filter_map(|(id, evaluation)| self.change(*id, *evaluation, last))
             .collect()
@@ -111,9 +114,11 @@ impl UptimeLog {
         self.last = Some(now);
         let oldest = now - IN_MEMORY;
         self.ran.forget_before(oldest);
-        self.past.retain(|id, history| {
-            history.unjudged.forget_before(oldest);
-            history.outages.retain(|_, to| to.is_none_or(|to| to > oldest));
+        self.histories.retain(|id, history| {
+            history.unevaluated.forget_before(oldest);
+            history
+                .outages
+                .retain(|_, to| to.is_none_or(|to| to > oldest));
             // A monitor may have been added and gone down while the marks were being stored.
             let is_known = all.contains_key(id) || history.outages.values().any(Option::is_none);
             is_known && !history.is_empty()
@@ -140,7 +145,10 @@ impl UptimeLog {
 
     /// The mark that starts or ends an unevaluated period, if the monitor's state has changed.
     pub(super) fn change(&self, id: MonitorId, evaluation: Judged, now: Time) -> Option<Mark> {
-        let known = self.past.get(&id).and_then(|history| history.unjudged_since);
+        let known = self
+            .histories
+            .get(&id)
+            .and_then(|history| history.unevaluated_since);
         let (from, to) = match (known, evaluation) {
             (Some(since), Judged::Yes) => {
                 // Evaluation resumed after the last mark. Assume the earliest time, so that no
@@ -162,10 +170,10 @@ impl UptimeLog {
     /// A copy that contains only these monitors and heartbeats.
     #[must_use]
     pub fn excerpt(&self, ids: &[MonitorId]) -> Self {
-        let history = |id: &MonitorId| Some((*id, self.past.get(id)?.clone()));
+        let history = |id: &MonitorId| Some((*id, self.histories.get(id)?.clone()));
         Self {
             ran: self.ran.clone(),
-            past: ids.iter().filter_map(history).collect(),
+            histories: ids.iter().filter_map(history).collect(),
             last: self.last,
         }
     }
@@ -194,9 +202,9 @@ impl UptimeLog {
     }
 }
 
-impl Past {
+impl MonitorHistory {
     fn is_empty(&self) -> bool {
-        self.unjudged.is_empty() && self.unjudged_since.is_none() && self.outages.is_empty()
+        self.unevaluated.is_empty() && self.unevaluated_since.is_none() && self.outages.is_empty()
     }
 }
 

@@ -50,14 +50,14 @@ impl<'a> UptimeAt<'a> {
         evaluation: Judged,
         spans: [Span; N],
     ) -> [Uptime; N] {
-        let view = self.known(id, created, evaluation);
+        let view = self.monitor_view(id, created, evaluation);
         spans.map(|span| view.measure(span))
     }
 
     /// Like [`Self::of`], for each of the last `days` days up to today.
     #[must_use]
     pub fn daily(&self, id: MonitorId, created: Time, evaluation: Judged, days: u32) -> Daily {
-        let view = self.known(id, created, evaluation);
+        let view = self.monitor_view(id, created, evaluation);
         let today = self.now.floor(DAY);
         let day = |back: u32| Span {
             from: today - DAY * back,
@@ -80,24 +80,32 @@ impl<'a> UptimeAt<'a> {
 
     /// When a monitor or heartbeat was up, down or unobserved within a window.
     #[must_use]
-    pub fn timeline(&self, id: MonitorId, created: Time, evaluation: Judged, window: Span) -> Timeline {
-        let view = self.known(id, created, evaluation);
-        let window = view.promised(window);
+    pub fn timeline(
+        &self,
+        id: MonitorId,
+        created: Time,
+        evaluation: Judged,
+        window: Span,
+    ) -> Timeline {
+        let view = self.monitor_view(id, created, evaluation);
+        let window = view.clip_to_lifetime(window);
         let mut ran = Spans::default();
         self.ran.within(window).for_each(|span| ran.add(span));
-        let outages = view.spans().filter(|(_, span)| is_met(*span, window));
+        let outages = view.spans().filter(|(_, span)| overlaps(*span, window));
         Timeline {
             ran,
             outages: outages.collect(),
-            unjudged: view.unjudged,
+            unevaluated: view.unevaluated,
         }
     }
 
-    fn known(&self, id: MonitorId, created: Time, evaluation: Judged) -> Known<'_> {
+    fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Judged) -> MonitorView<'_> {
         let now = self.now;
-        let history = self.log.past.get(&id);
-        let mut unevaluated = history.map(|history| history.unjudged.clone()).unwrap_or_default();
-        let since = history.and_then(|history| history.unjudged_since);
+        let history = self.log.histories.get(&id);
+        let mut unevaluated = history
+            .map(|history| history.unevaluated.clone())
+            .unwrap_or_default();
+        let since = history.and_then(|history| history.unevaluated_since);
         let open = since.map(|from| Span { from, to: now });
         let change = self.log.change(id, evaluation, now);
         let change = change.map(|Mark { from, to, .. }| Span {
@@ -130,10 +138,10 @@ impl<'a> UptimeAt<'a> {
             };
             periods.extend(outside_maintenance(period, &maintenance, now));
         }
-        Known {
+        MonitorView {
             at: self,
             created,
-            unjudged: unevaluated.into_iter().chain(maintenance.iter()).collect(),
+            unevaluated: unevaluated.into_iter().chain(maintenance.iter()).collect(),
             maintenance,
             down: periods.iter().map(|it| span_of(it, now)).collect(),
             periods,
@@ -172,27 +180,27 @@ fn outside_maintenance(
 }
 
 /// A monitor's or heartbeat's history as of the query time.
-struct Known<'a> {
+struct MonitorView<'a> {
     at: &'a UptimeAt<'a>,
     created: Time,
     /// Includes `maintenance`.
-    unjudged: Spans,
+    unevaluated: Spans,
     maintenance: Spans,
     down: Spans,
     /// Oldest first, and not yet numbered.
     periods: Vec<OutagePeriod>,
 }
 
-impl Known<'_> {
+impl MonitorView<'_> {
     fn measure(&self, span: Span) -> Uptime {
-        let span = self.promised(span);
+        let span = self.clip_to_lifetime(span);
         let count = count(self.spans(), span);
         let (ran, maintenance) = (&self.at.ran, &self.maintenance);
-        Uptime::measure(span, ran, &self.unjudged, maintenance, &self.down, count)
+        Uptime::measure(span, ran, &self.unevaluated, maintenance, &self.down, count)
     }
 
     /// Clips a span to the time between the monitor's creation and now.
-    fn promised(&self, span: Span) -> Span {
+    fn clip_to_lifetime(&self, span: Span) -> Span {
         let to = span.to.min(self.at.now);
         let from = span.from.max(self.created).min(to);
         Span { from, to }
@@ -222,12 +230,12 @@ impl Known<'_> {
 
     /// The outages that overlap a span, newest first.
     fn outages(&self, span: Span) -> Vec<Outage> {
-        let span = self.promised(span);
+        let span = self.clip_to_lifetime(span);
         let mut incidents: HashMap<IncidentId, (Time, Option<Time>, Spans)> = HashMap::new();
         for period in &self.periods {
             let (incident, from, to) = (period.incident, period.from, period.to);
             let one = span_of(period, self.at.now);
-            if !is_met(one, span) {
+            if !overlaps(one, span) {
                 continue;
             }
             let (start, end, down) =
@@ -252,7 +260,7 @@ impl Known<'_> {
 
 /// The number of distinct incidents that were global within a span.
 fn count(outages: impl Iterator<Item = (IncidentId, Span)>, span: Span) -> usize {
-    let overlapping = outages.filter(|(_, one)| is_met(*one, span));
+    let overlapping = outages.filter(|(_, one)| overlaps(*one, span));
     let mut incidents: Vec<IncidentId> = overlapping.map(|(incident, _)| incident).collect();
     incidents.sort_unstable();
     incidents.dedup();
@@ -260,6 +268,6 @@ fn count(outages: impl Iterator<Item = (IncidentId, Span)>, span: Span) -> usize
 }
 
 /// Also true for a zero-length outage within the span.
-fn is_met(outage: Span, span: Span) -> bool {
+fn overlaps(outage: Span, span: Span) -> bool {
     outage.from < span.to && (outage.to > span.from || outage.from >= span.from)
 }

@@ -51,7 +51,9 @@ impl Spans {
 
     /// The intersection with `window`.
     pub fn within(&self, window: Span) -> impl Iterator<Item = Span> {
-        let first = self.0.partition_point(|existing| existing.to <= window.from);
+        let first = self
+            .0
+            .partition_point(|existing| existing.to <= window.from);
         let rest = self.0[first..].iter();
         let overlapping = rest.take_while(move |existing| existing.from < window.to);
         overlapping.map(move |existing| existing.clipped(window))
@@ -92,7 +94,10 @@ impl Spans {
     #[must_use]
     pub fn at(&self, time: Time) -> Option<Span> {
         let index = self.0.partition_point(|existing| existing.to < time);
-        self.0.get(index).copied().filter(|existing| existing.from <= time)
+        self.0
+            .get(index)
+            .copied()
+            .filter(|existing| existing.from <= time)
     }
 
     /// Removes everything before `time`.
@@ -150,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_that_touch_are_one() {
+    fn adjacent_spans_are_merged() {
         let mut spans = Spans::default();
         for (from, to) in [(10, 20), (40, 50), (20, 30), (5, 5), (9, 3)] {
             spans.add(span(from, to));
@@ -162,7 +167,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn spans_hold_the_moments_that_were_added(
+        fn the_set_is_the_union_of_the_added_spans(
             added in proptest::collection::vec((0_i64..60, 0_i64..60), 0..12),
             (from, to) in (0_i64..60, 0_i64..60),
             forgotten in 0_i64..60,

@@ -63,7 +63,7 @@ fn spans(incident: &Incident) -> Vec<(i64, Option<i64>)> {
 }
 
 #[test]
-fn only_the_global_part_of_an_incident_is_down_and_by_its_own_times() {
+fn only_the_global_periods_of_an_incident_are_downtime() {
     let mut log = IncidentLog::default();
     log.begin(incident(Scope::Regional, 1, at(10), at(310)), None, at(310));
     assert_eq!(spans(log.open.as_ref().unwrap()), []);
@@ -107,7 +107,7 @@ fn a_system_incident_is_no_outage() {
 }
 
 #[test]
-fn without_marks_there_is_no_figure_and_incidents_count_all_the_same() {
+fn without_marks_there_is_no_uptime_but_incidents_are_counted() {
     let mut incidents = IncidentLog::default();
     incidents.begin(incident(Scope::Global, 1, at(0), at(5)), None, at(5));
     let mut log = UptimeLog::default();
@@ -122,7 +122,7 @@ fn without_marks_there_is_no_figure_and_incidents_count_all_the_same() {
 }
 
 #[test]
-fn what_is_added_and_goes_down_while_marks_are_stored_is_not_forgotten() {
+fn an_outage_of_a_monitor_added_while_marks_are_stored_is_kept() {
     let mut log = UptimeLog::default();
     let nothing = HashMap::new();
     let marks = log.marks(&nothing, at(0));
@@ -139,7 +139,7 @@ fn what_is_added_and_goes_down_while_marks_are_stored_is_not_forgotten() {
 }
 
 #[test]
-fn what_was_never_judged_has_no_figure_from_the_first_second_on() {
+fn a_monitor_that_was_never_evaluated_has_no_uptime() {
     let mut log = UptimeLog::default();
     let nothing = HashMap::new();
     log.marked(&log.marks(&nothing, at(0)), &nothing, at(0));
@@ -189,7 +189,7 @@ fn a_new_monitor_has_no_uptime_in_the_millisecond_of_its_first_status() {
 }
 
 #[test]
-fn thousands_that_are_paused_are_marked_once() {
+fn paused_monitors_are_marked_only_once() {
     let id = |n: u16| {
         let mut bytes = [0; 16];
         bytes[..2].copy_from_slice(&n.to_be_bytes());
@@ -202,7 +202,7 @@ fn thousands_that_are_paused_are_marked_once() {
     let mut mark = |all: &HashMap<_, _>, second| {
         let marks = log.marks(all, at(second));
         log.marked(&marks, all, at(second));
-        (marks.len(), log.past.len())
+        (marks.len(), log.histories.len())
     };
     assert_eq!(mark(&all, 10), (10_001, 10_000));
     assert_eq!(mark(&all, 70), (1, 10_000));
@@ -461,7 +461,7 @@ impl World {
 
 proptest! {
     #[test]
-    fn figures_are_those_of_an_account_kept_second_by_second(
+    fn uptime_matches_a_per_second_reference_model(
         events in prop::collection::vec(event(), 1..40),
         cut in 0.0..1.0_f64,
         is_autumn in any::<bool>(),

@@ -18,7 +18,7 @@ pub enum Observed {
 #[derive(Clone, Debug)]
 pub struct Timeline {
     pub(super) ran: Spans,
-    pub(super) unjudged: Spans,
+    pub(super) unevaluated: Spans,
     pub(super) outages: Vec<(IncidentId, Span)>,
 }
 
@@ -28,7 +28,7 @@ impl Timeline {
     pub fn during(&self, span: Span) -> Observed {
         let is_observed = |span: Span| {
             let mut ran = self.ran.within(span);
-            ran.any(|part| self.unjudged.covered(part) < part.length())
+            ran.any(|part| self.unevaluated.covered(part) < part.length())
         };
         let mut outages = self.outages.iter();
         match outages.rfind(|(_, outage)| is_observed(outage.clipped(span))) {

@@ -125,7 +125,11 @@ impl Client {
         let endpoint = &context.endpoint;
         let bad = |reason: String| {
             let hint = "use an https:// URL with a host and port, such as https://localhost:8441";
-            Failure::new(exit::FAILED, format!("endpoint `{endpoint}`: {reason}"), hint)
+            Failure::new(
+                exit::FAILED,
+                format!("endpoint `{endpoint}`: {reason}"),
+                hint,
+            )
         };
         if !endpoint.starts_with("https://") {
             return Err(bad("the token can only be sent over TLS".to_owned()));

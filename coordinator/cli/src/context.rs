@@ -327,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_read_from_where_it_is_kept() {
+    fn a_secret_is_read_from_the_specified_source() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("token");
         fs::write(&path, "vtk_abc\n").unwrap();
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_editor_adds_to_a_secret_is_no_part_of_it_and_an_empty_file_is_refused() {
+    fn a_secret_file_is_trimmed_and_must_not_be_empty() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("url");
         let at = format!("@{}", path.display());

@@ -125,7 +125,10 @@ fn apart(field: &FieldViolation) -> (String, String) {
         Some(message) if !remedy.is_empty() => (message, remedy),
         _ => (field.description.as_str(), ""),
     };
-    (format!("{}: {message}", flag(&field.field)), remedy.to_owned())
+    (
+        format!("{}: {message}", flag(&field.field)),
+        remedy.to_owned(),
+    )
 }
 
 /// Converts a field path to the flag that sets the field.
@@ -196,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn every_wrong_field_is_said_by_its_flag() {
+    fn every_invalid_field_is_reported_under_its_flag() {
         let mut first = FieldViolation::new("http.expect_status", "`2x` is no status; say 2xx");
         first.localized_message = Some(LocalizedMessage {
             locale: "en".to_owned(),
@@ -219,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_status_page_shows_is_no_matcher() {
+    fn status_page_entries_are_not_reported_as_a_matcher_flag() {
         let failure = Failure::of_field("monitors", "shows nothing", "");
         assert_eq!(failure.messages, ["--monitors: shows nothing"]);
         let failure = Failure::of_field("monitor", "does not exist", "");

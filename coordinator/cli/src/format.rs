@@ -327,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_is_as_long_as_it_must_be_to_be_the_only_one() {
+    fn an_id_prefix_is_long_enough_to_be_unique() {
         assert_eq!(id_shown(Vec::new()), 8);
         let alone = "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58";
         assert_eq!(id_shown(vec![alone]), 8);
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_the_contracts() {
+    fn enum_names_match_the_documented_output() {
         assert_eq!(severity(v1::Severity::Critical as i32), "critical");
         assert_eq!(vote(v1::Standing::Stale as i32), "none");
         assert_eq!(status(v1::MonitorStatus::Degraded as i32), "degraded");
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_are_told_without_fractions_of_seconds() {
+    fn ages_omit_fractions_of_seconds() {
         let age = |millis| age_text(Some(Duration::from_millis(millis)));
         assert_eq!(age(2_770), "2s ago");
         assert_eq!(age(3_850_400), "1h4m10s ago");
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_good_until_it_expires_or_is_revoked() {
+    fn a_token_is_valid_until_it_expires_or_is_revoked() {
         let at = |millis| vigilmon_proto::convert::timestamp(Time::from_millis(millis));
         let now = Time::from_millis(2_000);
         assert_eq!(token_state(None, None, now), "good");
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_fill_lines_and_none_is_broken() {
+    fn a_list_wraps_only_between_items() {
         let filled = |pieces: &[&str]| {
             let pieces = pieces.iter().map(|&piece| piece.to_owned());
             filled("label", pieces, "; ")
@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_goes_on_below_its_beginning() {
+    fn long_text_wraps_with_a_hanging_indent() {
         let text = "word ".repeat(16) + "end";
         let lines = wrapped("  ", &text);
         assert_eq!(
@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_in_a_text_is_not_broken_where_a_line_has_room_for_it() {
+    fn a_quoted_command_stays_on_one_line_if_it_fits() {
         let hint = "see what it does with `vigilmon monitor show api`, or leave it out";
         assert_eq!(
             wrapped_to(40, "hint: ", hint),

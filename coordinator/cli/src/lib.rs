@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_argument_from_a_page_is_named_by_its_place() {
+    fn an_argument_with_a_lookalike_is_identified_by_position() {
         let said_with = |arguments: &[&str], error_text: &str| {
             lookalike(arguments.iter().map(ToString::to_string), error_text)
         };
@@ -168,7 +168,8 @@ mod tests {
         ]);
         let error_text = "argument 4 contains a typographic dash (U+2013) at position 1: use `--`";
         assert!(
-            dash.as_deref().is_some_and(|hint| hint.contains(error_text)),
+            dash.as_deref()
+                .is_some_and(|hint| hint.contains(error_text)),
             "{dash:?}"
         );
         let secret = named(&["vigilmon", "hunter2\u{a0}"]).unwrap();
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn help_names_the_variables_and_a_refusal_does_not_take_them_for_given() {
+    fn help_lists_environment_variables_and_usage_errors_ignore_them() {
         let help = ["vigilmon", "up", "--help"];
         let help = Arguments::try_parse_from(help).err().map(refused).unwrap();
         assert!(!help.use_stderr());

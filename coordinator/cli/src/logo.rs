@@ -50,7 +50,7 @@ mod tests {
     const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\"/>";
 
     #[test]
-    fn a_logo_is_a_file_beside_the_one_that_names_it_or_the_picture_itself() {
+    fn a_logo_is_a_relative_path_or_a_data_url() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("logo.svg"), SVG).unwrap();
         let read = |input: &str| read(input, directory.path());
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_logo_is_refused_by_its_name() {
+    fn an_invalid_logo_is_rejected_with_its_file_name() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("notes.txt"), "no picture").unwrap();
         std::fs::write(directory.path().join("photo.png"), [0; 250_001]).unwrap();

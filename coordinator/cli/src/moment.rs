@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_date_is_read_as_people_write_it() {
+    fn common_date_formats_are_accepted() {
         let at = |text: &str| {
             Moment::parse(text)
                 .unwrap()

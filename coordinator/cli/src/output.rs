@@ -169,7 +169,11 @@ fn hint(text: &str) {
 /// Like [`sentence`], but prints to stderr after a prefix. Tokens are masked.
 fn complain(prefix: &str, text: &str) {
     let text = with_selected_project(text);
-    for line in readable(prefix, &mask_tokens(&text), terminal_width(std::io::stderr())) {
+    for line in readable(
+        prefix,
+        &mask_tokens(&text),
+        terminal_width(std::io::stderr()),
+    ) {
         eprintln!("{line}");
     }
 }
@@ -267,7 +271,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_commands_no_terminal_and_reads_as_before() {
+    fn json_escapes_terminal_control_codes_and_round_trips() {
         let value = json!({ "text": "a\u{1b}[31m\u{7f}\u{9b}31m ü\n" });
         let text = json(&value);
         assert!(!text.chars().any(|c| c.is_control() && c != '\n'), "{text}");
@@ -303,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn yaml_says_the_values_of_json_and_nothing_turns_into_something_else() {
+    fn yaml_preserves_the_values_and_types_of_json() {
         let value = json!({
             "texts": ["no", "true", "null", "~", "1.0", "0x1f", "2026-03-01", "", "a: b", "- x",
                 "#", "two\nlines", " blank ", "it's \"quoted\"", "tab\there", "ümlaut → ✓", "@x",

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_page_is_read_behind_what_is_wanted() {
+    async fn no_page_is_fetched_beyond_the_limit() {
         let mut asked = Vec::new();
         let some = up_to(3, String::new(), async |limit, token| {
             asked.push(limit);
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_part_says_whether_and_where_the_list_goes_on() {
+    async fn a_partial_list_has_the_next_page_token() {
         let part = async |limit, from: &str| {
             let part = up_to(limit, from.to_owned(), async |_, token| Ok(read(&token)));
             part.await.unwrap()

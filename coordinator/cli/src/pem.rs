@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pem_is_a_file_beside_the_one_that_names_it_or_the_text_itself() {
+    fn pem_is_a_relative_path_or_inline_text() {
         let directory = tempfile::tempdir().unwrap();
         let pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----";
         std::fs::write(directory.path().join("ca.pem"), pem).unwrap();

@@ -18,7 +18,7 @@ pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListChannelsRequest,
 ) -> Result<v1::ListChannelsResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let found = page.of(ctx.directory().channels().values(), |one| one.name.as_str());
     let wire = found.iter().map(|one| to_wire(ctx, one));
     let (channels, next_page_token) = page.fill(wire, |one| &one.name);
@@ -136,9 +136,7 @@ async fn validate(
     let sealed = if sets("kind", input.kind.is_some()) {
         trust::check_recipients(ctx, input.kind.as_ref(), &mut problems);
         let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
-        checker
-            .seal_waiting(input.kind, kept, &mut problems)
-            .await?
+        checker.seal_async(input.kind, kept, &mut problems).await?
     } else {
         None
     };

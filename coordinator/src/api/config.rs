@@ -41,17 +41,17 @@ pub(crate) use regions::reassign_region;
 const PROBLEMS_MAX: usize = 10_000;
 
 pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
-    let planned = planned(ctx, request.configuration, request.prune).await?;
+    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
     let mut response = v1::PlanResponse {
-        etag: planned.on.etag.clone(),
+        etag: planned.current.etag.clone(),
         ..v1::PlanResponse::default()
     };
     match planned.plan {
         Ok(plan) => {
             response.unchanged = count(plan.unchanged);
-            response.steps = plan_steps(ctx, &planned.on, &plan);
+            response.steps = plan_steps(ctx, &planned.current, &plan);
             RegionGrowth::of(&plan).warn(ctx, &mut response.steps, false);
-            response.unheard = planned.unheard;
+            response.unheard = planned.unrouted;
             response.notes = [plan.notes, plan.references.notes].concat();
             add_warnings(&mut response.steps, &planned.moved);
         }
@@ -61,8 +61,8 @@ pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::P
 }
 
 pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
-    let planned = planned(ctx, request.configuration, request.prune).await?;
-    if !request.etag.is_empty() && request.etag != planned.on.etag {
+    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
+    if !request.etag.is_empty() && request.etag != planned.current.etag {
         return Err(ApiError::Conflict {
             object: Object::Configuration,
             reference: ctx.project().to_owned(),
@@ -75,10 +75,10 @@ pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1:
     }
     let mut response = v1::ApplyResponse {
         unchanged: count(plan.unchanged),
-        steps: plan_steps(ctx, &planned.on, &plan),
-        secrets: planned.made,
+        steps: plan_steps(ctx, &planned.current, &plan),
+        secrets: planned.generated_secrets,
         notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
-        unheard: planned.unheard,
+        unheard: planned.unrouted,
     };
     add_warnings(&mut response.steps, &planned.moved);
     let growth = RegionGrowth::of(&plan);
@@ -88,14 +88,14 @@ pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1:
 }
 
 pub(crate) async fn validate_plan(ctx: &Editor, request: v1::PlanRequest) -> Result<()> {
-    planned(ctx, request.configuration, request.prune)
+    compute_plan(ctx, request.configuration, request.prune)
         .await?
         .plan?;
     Ok(())
 }
 
 pub(crate) async fn validate_apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<()> {
-    planned(ctx, request.configuration, request.prune)
+    compute_plan(ctx, request.configuration, request.prune)
         .await?
         .plan?;
     Ok(())
@@ -137,7 +137,7 @@ pub(crate) async fn export(
         admin.audit_secret_export().await?;
     }
     let export = export::Export {
-        on: &ctx.configuration(),
+        current: &ctx.configuration(),
         project: ctx.project(),
         now: ctx.now(),
         key: admin.as_ref().map(|admin| admin.secret_key()),
@@ -147,11 +147,11 @@ pub(crate) async fn export(
 
 /// A plan, and the data for its response.
 struct Planned {
-    on: Configuration,
+    current: Configuration,
     plan: Result<Plan, Problems>,
-    made: Vec<v1::MadeSecret>,
+    generated_secrets: Vec<v1::MadeSecret>,
     /// The monitors and heartbeats that the plan leaves unrouted.
-    unheard: Option<v1::Unheard>,
+    unrouted: Option<v1::Unheard>,
     /// The monitors whose stored secrets an admin sends to a new destination.
     moved: BTreeMap<Name, MovedSecrets>,
 }
@@ -199,7 +199,7 @@ fn plan_steps(ctx: &Viewer, current: &Configuration, plan: &Plan) -> Vec<v1::Con
 }
 
 /// Runs on a blocking thread, because validating thousands of resources is slow.
-async fn planned(
+async fn compute_plan(
     ctx: &Editor,
     wire: Option<v1::Configuration>,
     prune: Option<v1::Prune>,
@@ -215,15 +215,19 @@ async fn planned(
     let work = tokio::task::spawn_blocking(move || {
         let ctx = caller;
         let current = ctx.configuration();
-        let mut converter = Reading {
+        let mut converter = Converter {
             ctx: &ctx,
-            on: &current,
+            current: &current,
             problems: Problems::none(),
-            made: Vec::new(),
+            generated_secrets: Vec::new(),
             moved: BTreeMap::new(),
         };
-        let desired = converter.wanted(wire, pages, prune);
-        let (problems, generated_secrets, moved) = (converter.problems, converter.made, converter.moved);
+        let desired = converter.convert(wire, pages, prune);
+        let (problems, generated_secrets, moved) = (
+            converter.problems,
+            converter.generated_secrets,
+            converter.moved,
+        );
         let plan = ctx.plan(&current, &desired, problems, &|| {
             token::for_pings(ctx.secret_key()).1
         });
@@ -234,10 +238,10 @@ async fn planned(
             unheard_to_wire(&silenced)
         });
         Planned {
-            on: current,
+            current,
             plan,
-            made: generated_secrets,
-            unheard: unrouted,
+            generated_secrets,
+            unrouted,
             moved,
         }
     });
@@ -250,16 +254,16 @@ async fn planned(
 }
 
 /// Converts the desired configuration from protobuf to drafts, and collects its problems.
-struct Reading<'a> {
+struct Converter<'a> {
     ctx: &'a Editor,
-    on: &'a Configuration,
+    current: &'a Configuration,
     problems: Problems,
-    made: Vec<v1::MadeSecret>,
+    generated_secrets: Vec<v1::MadeSecret>,
     moved: BTreeMap<Name, MovedSecrets>,
 }
 
-impl Reading<'_> {
-    fn wanted(
+impl Converter<'_> {
+    fn convert(
         &mut self,
         wire: v1::Configuration,
         pages: Vec<SubmittedPage>,
@@ -289,7 +293,9 @@ impl Reading<'_> {
         for (index, monitor) in wire.monitors.into_iter().enumerate() {
             let spec = monitor.spec.unwrap_or_default();
             let name = Name::parse(&monitor.name).ok();
-            let stored = name.as_ref().and_then(|name| self.on.monitors.get(name));
+            let stored = name
+                .as_ref()
+                .and_then(|name| self.current.monitors.get(name));
             desired.paused.extend(name.zip(spec.paused));
             let mut nested = Problems::none();
             let stored = stored.map(|stored| &stored.spec);
@@ -316,7 +322,9 @@ impl Reading<'_> {
             let mut nested = Problems::none();
             let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut nested);
             let name = Name::parse(&heartbeat.name).ok();
-            let stored = name.as_ref().and_then(|name| self.on.heartbeats.get(name));
+            let stored = name
+                .as_ref()
+                .and_then(|name| self.current.heartbeats.get(name));
             if let Some(stored) = stored {
                 draft.annotations = draft.annotations.or(&stored.spec.annotations);
             }
@@ -332,7 +340,7 @@ impl Reading<'_> {
         }
         for (index, page) in pages.into_iter().enumerate() {
             let mut nested = Problems::none();
-            let mut stored = self.on.status_pages.values();
+            let mut stored = self.current.status_pages.values();
             let stored = stored.find(|stored| stored.slug.as_str() == page.name());
             let draft = page.into_draft(self.ctx, stored, &mut nested);
             self.problems
@@ -358,7 +366,7 @@ impl Reading<'_> {
     }
 
     fn channel(&mut self, path: &str, input: v1::Channel) -> WantedChannel {
-        let stored = self.on.channel_named(&input.name);
+        let stored = self.current.channel_named(&input.name);
         let stored = stored.map(|stored| &stored.kind);
         let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
@@ -367,10 +375,11 @@ impl Reading<'_> {
         let time_zone = Zone::parse(&input.time_zone, &mut nested);
         self.problems.extend_below(path, nested);
         let kind = sealed.map(|(kind, generated_secrets)| {
-            self.made.extend(generated_secrets.map(|secret| v1::MadeSecret {
-                channel: input.name.clone(),
-                secret,
-            }));
+            self.generated_secrets
+                .extend(generated_secrets.map(|secret| v1::MadeSecret {
+                    channel: input.name.clone(),
+                    secret,
+                }));
             kind
         });
         WantedChannel {

@@ -16,18 +16,18 @@ use crate::store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RefusalRecord}
 
 /// How long a caller waits for a first attempt: slightly longer than the timeout of a webhook or of
 /// one SMTP command.
-const FIRST_WITHIN: Duration = Duration::from_secs(32);
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(32);
 /// The polling interval for that attempt.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How many of a channel's newest deliveries are searched for a new attempt.
-const NEW_LOOK: usize = 50;
+const POLL_LIMIT: usize = 50;
 /// How many of a channel's newest deliveries are searched for one to resend.
-const OLD_LOOK: usize = 10_000;
+const RESEND_SEARCH_LIMIT: usize = 10_000;
 /// The batch size of that search.
-const OLD_STEP: usize = 500;
+const RESEND_SEARCH_BATCH: usize = 500;
 
 /// The result of a first attempt, as responses report it.
-struct First {
+struct FirstAttempt {
     delivered: bool,
     detail: String,
 }
@@ -37,7 +37,7 @@ pub(crate) async fn list(
     request: v1::ListDeliveriesRequest,
 ) -> Result<v1::ListDeliveriesResponse> {
     let size = page::size(request.page_size)?;
-    let position = page::token(&request.page_token, read_place)?;
+    let position = page::token(&request.page_token, decode_page_token)?;
     let channel = &channel::find(ctx, &request.r#ref)?;
     let waiting = match position {
         None => pending(ctx, channel).await?,
@@ -46,7 +46,7 @@ pub(crate) async fn list(
     let before = position.unwrap_or(DeliveryPlace::END);
     let found = ctx.deliveries(channel, before, size + 1).await?;
     let (deliveries, next_page_token) =
-        page::fill_with_token(size, &found, tried_to_wire, write_place);
+        page::fill_with_token(size, &found, attempt_to_wire, encode_page_token);
     Ok(v1::ListDeliveriesResponse {
         deliveries,
         next_page_token,
@@ -79,7 +79,7 @@ pub(crate) async fn test(
     ctx: &Editor,
     request: v1::TestChannelRequest,
 ) -> Result<v1::TestChannelResponse> {
-    test_within(ctx, request, FIRST_WITHIN).await
+    test_within(ctx, request, FIRST_ATTEMPT_TIMEOUT).await
 }
 
 /// Sends a test notification, and waits up to `timeout` for its first attempt.
@@ -114,7 +114,7 @@ pub(crate) async fn resend(
     let key = record.key.clone();
     reject_pending(ctx, channel, &key).await?;
     let row = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, FIRST_WITHIN, |one| one.row == row).await?;
+    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == row).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,
@@ -129,9 +129,9 @@ async fn first_attempt(
     channel: &Channel,
     timeout: Duration,
     is_match: impl Fn(&DeliveryRecord) -> bool,
-) -> Result<First> {
+) -> Result<FirstAttempt> {
     let attempt = async {
-        let mut tick = tokio::time::interval(LOOK_EVERY);
+        let mut tick = tokio::time::interval(POLL_INTERVAL);
         loop {
             tick.tick().await;
             if let Some(attempt) = newest(ctx, channel, &is_match).await? {
@@ -145,11 +145,11 @@ async fn first_attempt(
         Err(_) => newest(ctx, channel, &is_match).await?,
     };
     Ok(match attempt {
-        Some(attempt) => First {
+        Some(attempt) => FirstAttempt {
             delivered: attempt.result == DeliveryResult::Sent,
             detail: attempt.detail,
         },
-        None => First {
+        None => FirstAttempt {
             delivered: false,
             detail: "no response yet".to_owned(),
         },
@@ -163,7 +163,7 @@ async fn newest(
     is_match: impl Fn(&DeliveryRecord) -> bool,
 ) -> Result<Option<DeliveryRecord>> {
     let attempts = ctx
-        .deliveries(channel, DeliveryPlace::END, NEW_LOOK)
+        .deliveries(channel, DeliveryPlace::END, POLL_LIMIT)
         .await?;
     Ok(attempts.into_iter().find(is_match))
 }
@@ -207,8 +207,8 @@ async fn reject_pending(ctx: &Viewer, channel: &Channel, reference: &str) -> Res
 async fn settled(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<DeliveryRecord> {
     let id = reference.parse::<u64>().ok();
     let mut before = DeliveryPlace::END;
-    for _ in 0..OLD_LOOK / OLD_STEP {
-        let attempts = ctx.deliveries(channel, before, OLD_STEP).await?;
+    for _ in 0..RESEND_SEARCH_LIMIT / RESEND_SEARCH_BATCH {
+        let attempts = ctx.deliveries(channel, before, RESEND_SEARCH_BATCH).await?;
         let Some(last) = attempts.last() else {
             break;
         };
@@ -222,7 +222,7 @@ async fn settled(ctx: &Viewer, channel: &Channel, reference: &str) -> Result<Del
     Err(error::not_found(Object::Delivery, reference))
 }
 
-fn tried_to_wire(record: &DeliveryRecord) -> v1::Delivery {
+fn attempt_to_wire(record: &DeliveryRecord) -> v1::Delivery {
     let result = match record.result {
         DeliveryResult::Sent => v1::DeliveryResult::Sent,
         DeliveryResult::Failed => v1::DeliveryResult::Failed,
@@ -244,7 +244,7 @@ fn tried_to_wire(record: &DeliveryRecord) -> v1::Delivery {
         next_attempt_time: None,
         can_resend: record.message.is_some(),
         receiver: record.receiver.clone().unwrap_or_default(),
-        refusals: refusals_to_wire(record),
+        refusals: rejections_to_wire(record),
     }
 }
 
@@ -277,7 +277,7 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
     }
 }
 
-fn refusals_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
+fn rejections_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
     // Tests and abandoned deliveries are not retried.
     let is_last = record.is_test() || record.result == DeliveryResult::Dead;
     let to_wire = |rejection: &RefusalRecord| v1::DeliveryRefusal {
@@ -288,12 +288,17 @@ fn refusals_to_wire(record: &DeliveryRecord) -> Vec<v1::DeliveryRefusal> {
     record.refusals.iter().map(to_wire).collect()
 }
 
-fn write_place(record: &DeliveryRecord) -> String {
+fn encode_page_token(record: &DeliveryRecord) -> String {
     let position = record.place();
-    format!("d:{}:{}:{}", position.at.as_millis(), position.row, position.attempt)
+    format!(
+        "d:{}:{}:{}",
+        position.at.as_millis(),
+        position.row,
+        position.attempt
+    )
 }
 
-fn read_place(token: &str) -> Option<DeliveryPlace> {
+fn decode_page_token(token: &str) -> Option<DeliveryPlace> {
     let mut parts = token.strip_prefix("d:")?.split(':');
     let position = DeliveryPlace {
         at: Time::from_millis(parts.next()?.parse().ok()?),
@@ -310,7 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_put_off_only_where_another_attempt_follows() {
+    fn a_rejection_is_temporary_only_if_a_retry_follows() {
         let is_final = |event: &str, result| {
             let rejection = RefusalRecord {
                 receiver: "full@example.com".to_owned(),
@@ -333,7 +338,7 @@ mod tests {
                 receiver: None,
                 refusals: vec![rejection],
             };
-            tried_to_wire(&record).refusals[0].r#final
+            attempt_to_wire(&record).refusals[0].r#final
         };
         for event in ["incident.opened", "monitor.degraded"] {
             assert!(!is_final(event, DeliveryResult::Sent));

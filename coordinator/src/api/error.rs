@@ -142,8 +142,13 @@ pub(crate) fn not_found(object: Object, reference: &str) -> ApiError {
 }
 
 /// Fails if the etag is set and is not the current one.
-pub(super) fn check_etag(expected: &str, version: u64, object: Object, reference: &str) -> Result<()> {
-    Ok(engine::same_version(
+pub(super) fn check_etag(
+    expected: &str,
+    version: u64,
+    object: Object,
+    reference: &str,
+) -> Result<()> {
+    Ok(engine::check_etag(
         etag(expected),
         version,
         object,

@@ -15,7 +15,7 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Validates the filters of a request. `S` is the status enum.
-    pub(super) fn asked<S: TryFrom<i32>>(
+    pub(super) fn from_request<S: TryFrom<i32>>(
         statuses: Vec<i32>,
         labels: HashMap<String, String>,
     ) -> Result<Self> {
@@ -53,7 +53,7 @@ impl Filter {
     }
 
     /// Whether a monitor or heartbeat matches. `status` is called only if needed.
-    pub(super) fn takes(
+    pub(super) fn matches(
         &self,
         labels: &BTreeMap<String, String>,
         status: impl FnOnce() -> Option<i32>,

@@ -28,7 +28,8 @@ pub(crate) async fn list_agents(
 ) -> Result<v1::ListAgentsResponse> {
     let region = request.region;
     let directory = ctx.directory();
-    let in_region = |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
+    let in_region =
+        |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
     let mut agents: Vec<&AgentView> = directory.agents().values().filter(in_region).collect();
     agents.sort_by_key(|agent| (&agent.record.region, &agent.record.name, agent.record.id));
     let agents = agents

@@ -21,14 +21,14 @@ pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListHeartbeatsRequest,
 ) -> Result<v1::ListHeartbeatsResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
-    let filter = Filter::asked::<v1::HeartbeatStatus>(request.statuses, request.labels)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
+    let filter = Filter::from_request::<v1::HeartbeatStatus>(request.statuses, request.labels)?;
     let (found, total) = {
         let directory = ctx.directory();
         let statuses = ctx.heartbeat_statuses().read();
         let status = |of: MonitorId| Some(v1::HeartbeatStatus::from(statuses.get(&of)?.status));
         let is_match = |one: &&Arc<Heartbeat>| {
-            filter.takes(&one.spec.labels, || status(one.id).map(i32::from))
+            filter.matches(&one.spec.labels, || status(one.id).map(i32::from))
         };
         let later = directory.heartbeats_after(page.after()).filter(is_match);
         let found: Vec<_> = later.take(page.limit()).cloned().collect();

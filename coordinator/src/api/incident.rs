@@ -31,7 +31,10 @@ pub(crate) async fn list(
     while skip > 0 {
         let step = skip.min(page::SIZE_MAX);
         let skipped = ctx.find_incidents(&filter, position, step).await?;
-        position = skipped.last().map(|last| IncidentPlace::of(last)).or(position);
+        position = skipped
+            .last()
+            .map(|last| IncidentPlace::of(last))
+            .or(position);
         skip = if skipped.len() == step {
             skip - step
         } else {

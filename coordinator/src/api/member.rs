@@ -46,7 +46,7 @@ pub(crate) async fn list(
     ctx: &Admin,
     request: v1::ListMembersRequest,
 ) -> Result<v1::ListMembersResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let members = ctx.members_after(page.after(), page.limit());
     let (members, next_page_token) = page.fill(members.iter().map(to_wire), |it| &it.email);
     Ok(v1::ListMembersResponse {

@@ -35,15 +35,16 @@ pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListMonitorsRequest,
 ) -> Result<v1::ListMonitorsResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let skip = page::skip(request.skip)?;
-    let filter = Filter::asked::<v1::MonitorStatus>(request.statuses, request.labels)?;
+    let filter = Filter::from_request::<v1::MonitorStatus>(request.statuses, request.labels)?;
     let (found, total) = {
         let directory = ctx.directory();
         let statuses = ctx.statuses().read();
         let status = |of: MonitorId| Some(v1::MonitorStatus::from(statuses.get(&of)?.status));
-        let is_match =
-            |one: &&Arc<Monitor>| filter.takes(&one.spec.labels, || status(one.id).map(i32::from));
+        let is_match = |one: &&Arc<Monitor>| {
+            filter.matches(&one.spec.labels, || status(one.id).map(i32::from))
+        };
         let later = directory.monitors_after(page.after()).filter(is_match);
         let found: Vec<_> = later.skip(skip).take(page.limit()).cloned().collect();
         let all = statuses.iter();

@@ -80,7 +80,7 @@ pub(super) struct ByName {
 }
 
 impl ByName {
-    pub(super) fn asked(page_size: i32, page_token: &str) -> Result<Self> {
+    pub(super) fn from_request(page_size: i32, page_token: &str) -> Result<Self> {
         Ok(Self {
             size: size(page_size)?,
             after: token(page_token, |text| {
@@ -153,7 +153,11 @@ mod tests {
     #[test]
     fn a_page_has_the_next_names_of_an_unsorted_list() {
         let all = ["f", "ä", "b", "e", "A", "c"].map(str::to_owned);
-        let page = |token| ByName::asked(2, token).unwrap().of(&all, String::as_str);
+        let page = |token| {
+            ByName::from_request(2, token)
+                .unwrap()
+                .of(&all, String::as_str)
+        };
         assert_eq!(page(""), ["A", "b", "c"]);
         assert_eq!(page("n:b"), ["c", "e", "f"]);
         assert_eq!(page("n:d"), ["e", "f", "ä"]);
@@ -162,11 +166,11 @@ mod tests {
     }
 
     #[test]
-    fn sizes_and_tokens_that_cannot_be_are_refused() {
+    fn invalid_sizes_and_tokens_are_rejected() {
         assert_eq!(size(0).unwrap(), SIZE_DEFAULT);
         assert_eq!(size(i32::MAX).unwrap(), SIZE_MAX);
         assert!(size(-1).is_err());
-        let after = |token: &str| ByName::asked(0, token).map(|page| page.after);
+        let after = |token: &str| ByName::from_request(0, token).map(|page| page.after);
         assert_eq!(after("").unwrap(), None);
         assert_eq!(after("n:api").unwrap().as_deref(), Some("api"));
         let longest = "\u{20000}".repeat(NAME_MAX);

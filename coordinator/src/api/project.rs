@@ -25,7 +25,7 @@ pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListProjectsRequest,
 ) -> Result<v1::ListProjectsResponse> {
-    let page = ByName::asked(request.page_size, &request.page_token)?;
+    let page = ByName::from_request(request.page_size, &request.page_token)?;
     let all = ctx.projects();
     let listed = page.of(&all, |(project, _)| project.name.as_str());
     // Selecting a project fails only if it has just been removed.

@@ -25,11 +25,11 @@ pub(crate) async fn list(
 ) -> Result<v1::ListResultsResponse> {
     let monitor = ctx.monitor(&request.monitor)?;
     let size = page::size(request.page_size)?;
-    let cursor = page::token(&request.page_token, Place::read)?;
+    let cursor = page::token(&request.page_token, PageCursor::read)?;
     let now = ctx.now();
     let until = request.until.as_ref().map_or(now, time);
     let from = request.since.as_ref().map_or(now - SINCE_DEFAULT, time);
-    let to = cursor.as_ref().map_or(until, Place::behind);
+    let to = cursor.as_ref().map_or(until, PageCursor::upper_bound);
     let limit = size + 1 + cursor.as_ref().map_or(0, |cursor| cursor.skip);
     let found = ctx
         .results(&monitor, region(&request.region)?, (from, to), limit)
@@ -46,7 +46,7 @@ pub(crate) async fn list(
         .map(|one| stored_to_wire(&one.result, one.region.as_str()));
     let (results, more) = page::fill(size, wire);
     let shown = rest[..results.len()].iter().map(|one| one.result.started);
-    let next = more.then(|| Place::at_end(cursor, shown.collect()));
+    let next = more.then(|| PageCursor::at_end(cursor, shown.collect()));
     Ok(v1::ListResultsResponse {
         results,
         next_page_token: next.map(|cursor| cursor.write()).unwrap_or_default(),
@@ -64,9 +64,11 @@ pub(crate) async fn response_times(
     let span = SteppedSpan::new(period.from, period.to, ctx.now());
     let points = ctx.response_times(&monitor, span).await?;
     let mut regions: Vec<v1::RegionResponseTimes> = Vec::new();
-    let points = points
-        .into_iter()
-        .filter(|((region, _), _)| selected_region.as_ref().is_none_or(|selected_region| selected_region == region));
+    let points = points.into_iter().filter(|((region, _), _)| {
+        selected_region
+            .as_ref()
+            .is_none_or(|selected_region| selected_region == region)
+    });
     let points: Vec<_> = points.collect();
     for same in points.chunk_by(|((a, _), _), ((b, _), _)| a == b) {
         let mut total = Summary::default();
@@ -99,12 +101,12 @@ fn summary_to_wire(at: Time, summary: &Summary) -> v1::ResponseTimes {
 /// The end of a page: the start time of its last result, and the number of results with that start
 /// time that were already returned.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Place {
+struct PageCursor {
     started: Time,
     skip: usize,
 }
 
-impl Place {
+impl PageCursor {
     fn read(text: &str) -> Option<Self> {
         let (started, skip) = text.strip_prefix("r:")?.split_once(':')?;
         let skip = skip.parse().ok().filter(|skip| *skip <= SAME_START_MAX)?;
@@ -119,7 +121,7 @@ impl Place {
     }
 
     /// The exclusive upper bound on start times for the next page.
-    fn behind(&self) -> Time {
+    fn upper_bound(&self) -> Time {
         self.started + Duration::from_millis(1)
     }
 
@@ -151,25 +153,25 @@ mod tests {
     #[test]
     fn results_that_start_together_are_neither_repeated_nor_lost_at_a_page_end() {
         let at = Time::from_secs;
-        let first = Place::at_end(None, vec![at(9), at(7), at(7)]);
+        let first = PageCursor::at_end(None, vec![at(9), at(7), at(7)]);
         assert_eq!(
             first,
-            Place {
+            PageCursor {
                 started: at(7),
                 skip: 2
             }
         );
-        let second = Place::at_end(Some(first), vec![at(7)]);
+        let second = PageCursor::at_end(Some(first), vec![at(7)]);
         assert_eq!(
             second,
-            Place {
+            PageCursor {
                 started: at(7),
                 skip: 3
             }
         );
-        assert_eq!(Place::read(&second.write()), Some(second));
+        assert_eq!(PageCursor::read(&second.write()), Some(second));
         for bad in ["", "r:", "r:1", "r:x:1", "r:1:-1", "r:1:99999999", "n:api"] {
-            assert_eq!(Place::read(bad), None, "{bad}");
+            assert_eq!(PageCursor::read(bad), None, "{bad}");
         }
     }
 }

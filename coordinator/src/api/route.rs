@@ -24,7 +24,7 @@ pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListRoutesRequest,
 ) -> Result<v1::ListRoutesResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let found = page.of(ctx.directory().routes().values(), |one| one.name.as_str());
     let wire = found.iter().map(|one| to_wire(ctx, one));
     let (routes, next_page_token) = page.fill(wire, |one| &one.name);

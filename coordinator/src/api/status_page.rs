@@ -12,13 +12,13 @@ use super::{ApiError, Editor, Object, Result, Viewer, error, etag, mailing, name
 
 /// The maximum number of attempts of an update without an etag that conflicts with concurrent
 /// edits.
-const EDIT_TRIES: u32 = 10;
+const UPDATE_ATTEMPTS_MAX: u32 = 10;
 
 pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListStatusPagesRequest,
 ) -> Result<v1::ListStatusPagesResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let found = {
         let directory = ctx.directory();
         let all = directory.status_pages().values();
@@ -65,7 +65,7 @@ pub(crate) async fn update(
     request: v1::UpdateStatusPageRequest,
 ) -> Result<v1::StatusPage> {
     let expected_version = request.status_page.as_ref().and_then(|it| etag(&it.etag));
-    let mut attempts_left = EDIT_TRIES;
+    let mut attempts_left = UPDATE_ATTEMPTS_MAX;
     loop {
         let stored = ctx.status_page(&request.r#ref)?;
         // The fields outside the mask must still have the values that were read.

@@ -11,7 +11,7 @@ pub(crate) async fn list(
     ctx: &Editor,
     request: v1::ListSubscribersRequest,
 ) -> Result<v1::ListSubscribersResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let id = ctx.status_page(&request.r#ref)?.page.id;
     // A complete address is found in any spelling, such as with an internationalized domain.
     let search = match Email::parse(&request.search) {

@@ -24,7 +24,7 @@ pub(crate) async fn get(
     ctx: &Viewer,
     request: v1::GetUptimeRequest,
 ) -> Result<v1::GetUptimeResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let span = span(
         ctx,
         request.since.as_ref(),

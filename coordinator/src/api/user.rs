@@ -11,7 +11,7 @@ pub(crate) async fn list(
     ctx: &Operator,
     request: v1::ListUsersRequest,
 ) -> Result<v1::ListUsersResponse> {
-    let page = page::ByName::asked(request.page_size, &request.page_token)?;
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let accounts = ctx.accounts_after(page.after(), page.limit());
     let users = accounts.iter().map(|account| to_wire(ctx, account));
     let (users, next_page_token) = page.fill(users, |it| &it.email);

@@ -210,7 +210,7 @@ async fn any_leads(peers: &Peers, members: &[Identity]) -> bool {
         let link = Link::new(peers.clone(), member.clone());
         probes.push(async move {
             let leads = link.check().await.is_ok();
-            link.cut();
+            link.abort();
             leads
         });
     }

@@ -34,11 +34,11 @@ use crate::store::postgres::{
 };
 
 /// How often a standby reads the lease, and probes the leader.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The poll interval while requests are waiting for a leader.
-const LOOK_EVERY_WAITING: Duration = Duration::from_millis(200);
+const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout for releasing the lease and for leaving the cluster.
-const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs until the process stops. Returns only errors that retrying cannot fix.
 pub(super) async fn run(
@@ -103,13 +103,14 @@ impl Election {
         tracker: &mut OutageTracker,
     ) -> anyhow::Result<Self> {
         let membership = Arc::new(Membership::new(url.clone(), Arc::clone(&process.clock)));
-        let keys_dir = process.keys_folder();
+        let keys_dir = process.keys_dir();
         let keys = match Keys::existing(keys_dir)? {
             Some(keys) => keys,
             None => match prepare(&process, &url, &membership, &[], tracker).await? {
                 (_, cluster) if cluster.keys.is_empty() => Keys::open(keys_dir)?,
                 // Another coordinator may have just created them in the same directory.
-                _ => Keys::existing(keys_dir)?.ok_or_else(|| keys::not_of(&url, keys_dir))?,
+                _ => Keys::existing(keys_dir)?
+                    .ok_or_else(|| keys::wrong_keys_error(&url, keys_dir))?,
             },
         };
         process.serve_grpc(grpc, &keys)?;
@@ -131,7 +132,7 @@ impl Election {
         let Self {
             process, url, me, ..
         } = &election;
-        process.folder.mark_in_database(url)?;
+        process.data_dir.mark_in_database(url)?;
         process.dispatcher.set_identity(me.identity.clone());
         tracing::info!(database = %url, address = me.identity.address, "joined the database cluster");
         Ok(election)
@@ -154,7 +155,7 @@ impl Election {
         }
         ensure!(
             cluster.keys == self.keys.fingerprint(),
-            keys::not_of(url, &self.keys.folder)
+            keys::wrong_keys_error(url, &self.keys.directory)
         );
         Ok(())
     }
@@ -163,7 +164,7 @@ impl Election {
     async fn stand_by(&mut self, tracker: &mut OutageTracker) -> anyhow::Result<Arc<Lease>> {
         let mut announce_at = Duration::ZERO;
         loop {
-            let polled = self.look(&mut announce_at, tracker).await;
+            let polled = self.poll_lease(&mut announce_at, tracker).await;
             let failure = polled.as_ref().err().map(ToString::to_string);
             self.process.dispatcher.set_database_error(failure);
             match polled {
@@ -176,22 +177,22 @@ impl Election {
                     if !self.forwards() {
                         self.stop_following().await;
                         let error = error.to_string();
-                        wait_because(&self.process, &error);
+                        set_not_ready(&self.process, &error);
                         tracker.failed();
                         tracker.notify_if_due(&error, &self.keys, &self.peers).await;
                     }
                 }
             }
             sleep(if self.forwards() {
-                LOOK_EVERY
+                POLL_INTERVAL
             } else {
-                LOOK_EVERY_WAITING
+                WAITING_POLL_INTERVAL
             })
             .await;
         }
     }
 
-    async fn look(
+    async fn poll_lease(
         &mut self,
         announce_at: &mut Duration,
         tracker: &mut OutageTracker,
@@ -226,7 +227,7 @@ impl Election {
                      has data format {}, but this version supports {}; upgrade this coordinator",
                     cluster.lease.format, self.me.format
                 );
-                wait_because(&self.process, &reason);
+                set_not_ready(&self.process, &reason);
             }
             Step::Take => {
                 self.stop_following().await;
@@ -273,7 +274,7 @@ impl Election {
             .filter(|it| it.link.leader == leader)
         {
             (same.term, same.since) = (term, since);
-            same.link.cut_stale().await;
+            same.link.abort_stale().await;
             tracing::info!(leader = leader.address, "the leader has started a new term");
             return;
         }
@@ -291,7 +292,7 @@ impl Election {
 
     async fn stop_following(&mut self) {
         if let Some(mut former) = self.following.take() {
-            former.link.cut();
+            former.link.abort();
             former.watch.shutdown().await;
             self.process
                 .dispatcher
@@ -309,7 +310,7 @@ impl Election {
         let ended = self.run_term(&lease, tracker).await;
         let was_lost = !lease.holds();
         // If this fails, the lease expires.
-        let _ = timeout(GOODBYE_TIMEOUT, self.membership.release(&lease)).await;
+        let _ = timeout(RELEASE_TIMEOUT, self.membership.release(&lease)).await;
         self.since = self.process.clock.now();
         if !was_lost {
             return ended;
@@ -323,7 +324,7 @@ impl Election {
         tracker.failed();
         tracker.notify_if_due(&why, &self.keys, &self.peers).await;
         // This coordinator may be at fault, so let the others try first.
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         Ok(())
     }
 
@@ -344,7 +345,7 @@ impl Election {
             tracker.inspect(&stores).await?;
             let state = stores.state.load().await?;
             let engine = term.start(state, keys, Some(Arc::clone(lease))).await?;
-            let token = context::token(process.folder.path(), &engine).await?;
+            let token = context::token(process.data_dir.path(), &engine).await?;
             session
                 .share_context(&keys.secret.seal(token.as_bytes()))
                 .await?;
@@ -403,7 +404,7 @@ impl Election {
             self.process.servers.shut_down(STEP_TIMEOUT / 2).await;
             self.stop_following().await;
         }
-        let _ = timeout(GOODBYE_TIMEOUT, self.membership.leave(&self.me.identity)).await;
+        let _ = timeout(RELEASE_TIMEOUT, self.membership.leave(&self.me.identity)).await;
     }
 }
 
@@ -419,7 +420,7 @@ async fn prepare(
     loop {
         let attempt = async {
             let own = membership.prepare().await?;
-            if DataDir::has_stores(process.folder.path()) && !membership.has_state().await? {
+            if DataDir::has_stores(process.data_dir.path()) && !membership.has_state().await? {
                 let text = "it is empty, but the data directory contains a store; specify the URL that \
                      you passed to `vigilmon-coordinator copy`, or a different --data";
                 return Err(DatabaseError::Refused(text.to_owned()));
@@ -430,11 +431,11 @@ async fn prepare(
         match attempt.await {
             Err(error @ (DatabaseError::Unavailable(_) | DatabaseError::Timeout)) => {
                 tracker.failed();
-                wait_because(process, &error.to_string());
+                set_not_ready(process, &error.to_string());
             }
             done => return done.with_context(|| url.to_string()),
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -451,22 +452,22 @@ async fn watch_leader(process: Arc<Process>, link: Arc<Link>) {
                     .dispatcher
                     .set_role(Role::Standby(Arc::clone(&link)));
             }
-            Err(error) => wait_because(
+            Err(error) => set_not_ready(
                 &process,
                 &format!("the leader at {leader} is unavailable: {error:#}"),
             ),
         }
         was_reached = reached.is_ok();
         sleep(if was_reached {
-            LOOK_EVERY
+            POLL_INTERVAL
         } else {
-            LOOK_EVERY_WAITING
+            WAITING_POLL_INTERVAL
         })
         .await;
     }
 }
 
-fn wait_because(process: &Process, reason: &str) {
+fn set_not_ready(process: &Process, reason: &str) {
     if process.dispatcher.set_waiting(reason, process.clock.now()) {
         tracing::warn!(reason, "not ready");
     }

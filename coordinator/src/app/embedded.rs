@@ -35,33 +35,34 @@ pub(super) struct Started {
 
 /// Starts the term, and then the servers.
 pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyhow::Result<Started> {
-    process.folder.check_embedded()?;
-    let has_stores = DataDir::has_stores(process.folder.path());
+    process.data_dir.check_embedded()?;
+    let has_stores = DataDir::has_stores(process.data_dir.path());
     let keys = match &process.options.keys {
         // New keys could not decrypt the stored secrets, and no agent would trust them.
         Some(folder) if has_stores => Keys::required(folder)?,
-        None if has_stores => Keys::reopen(process.folder.path())?,
-        _ => Keys::open(process.keys_folder())?,
+        None if has_stores => Keys::reopen(process.data_dir.path())?,
+        _ => Keys::open(process.keys_dir())?,
     };
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
     let Opened { stores, state } = open_stores(process, epoch, &keys).await?;
     let term = Term::new(Arc::clone(process), stores);
     let engine = term.start(state, &keys, None).await?;
-    let marker = OutageMarker(process.folder.path());
+    let marker = OutageMarker(process.data_dir.path());
     if let Some(outage) = marker.get().context(MARKER_UNUSABLE)? {
         engine.record_outage(outage).await?;
     }
     marker.reset().context(MARKER_UNUSABLE)?;
-    let token = context::token(process.folder.path(), &engine).await?;
+    let token = context::token(process.data_dir.path(), &engine).await?;
     process.write_context(&keys, &token)?;
-    let standalone = Alone {
+    let standalone = Standalone {
         me: process.member(process.grpc.ip()),
         since,
         clock: Arc::clone(&process.clock),
     };
-    term.serve(engine.clone(), &keys, Arc::new(standalone)).await?;
-    let (directory, min) = (process.folder.path(), process.options.min_free_space);
+    term.serve(engine.clone(), &keys, Arc::new(standalone))
+        .await?;
+    let (directory, min) = (process.data_dir.path(), process.options.min_free_space);
     term.spawn(
         "disk space",
         disk::watch(directory.to_owned(), min, engine.clone()),
@@ -72,7 +73,7 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
 }
 
 async fn open_stores(process: &Process, epoch: Epoch, keys: &Keys) -> Result<Opened, OpenError> {
-    let (data, seal) = (&process.folder, Arc::new(keys.secret.clone()));
+    let (data, seal) = (&process.data_dir, Arc::new(keys.secret.clone()));
     if process.storage.recover {
         store::recover(data, epoch, seal.clone()).await?;
     }
@@ -105,7 +106,7 @@ async fn notify_failure(process: &Process, engine: &Handle, keys: &Keys) {
     }
     let (clock, routing) = (&process.clock, &snapshot.routing);
     let now = clock.now();
-    let outage = OutageMarker(process.folder.path()).set(now);
+    let outage = OutageMarker(process.data_dir.path()).set(now);
     let (_, rows) = outage.open(&failure.to_string(), routing, now);
     match senders(process, keys, Inbox::default()) {
         Ok(senders) => {
@@ -117,14 +118,14 @@ async fn notify_failure(process: &Process, engine: &Handle, keys: &Keys) {
     }
 }
 
-struct Alone {
+struct Standalone {
     me: Member,
     since: Time,
     clock: SharedClock,
 }
 
 #[async_trait]
-impl Coordinators for Alone {
+impl Coordinators for Standalone {
     async fn list(&self) -> anyhow::Result<Vec<Listed>> {
         Ok(vec![Listed {
             member: self.me.clone(),

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_crowd_gets_in_before_anybody_is_accepted() {
+    async fn the_backlog_holds_a_connection_burst() {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let most = std::fs::read_to_string("/proc/sys/net/core/somaxconn");
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_port_in_use_is_refused() {
+    async fn binding_a_port_in_use_fails() {
         let first = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let second = bind(first.local_addr().unwrap());
         assert_eq!(second.unwrap_err().kind(), io::ErrorKind::AddrInUse);

@@ -21,7 +21,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::certificates::Expiry;
 use super::listeners::{Listeners, listen};
-use super::{Leading, Local};
+use super::{LeaderState, Local};
 use crate::demo::DemoSite;
 use crate::disk_space::DiskSpace;
 use crate::engine::IntakeStatus;
@@ -44,7 +44,7 @@ pub(super) struct Process {
     pub(super) storage: StorageOptions,
     pub(super) local: Local,
     pub(super) clock: SharedClock,
-    pub(super) folder: DataDir,
+    pub(super) data_dir: DataDir,
     pub(super) http: SocketAddr,
     pub(super) grpc: SocketAddr,
     pub(super) public_url: Url,
@@ -55,7 +55,7 @@ pub(super) struct Process {
     pub(super) demo_site: Option<(DemoSite, SocketAddr)>,
     pub(super) dispatcher: Dispatcher,
     /// `Some` while this coordinator is the leader.
-    pub(super) leading: watch::Sender<Option<Leading>>,
+    pub(super) leading: watch::Sender<Option<LeaderState>>,
     pub(super) servers: Supervisor,
     pub(super) http_expiry: Expiry,
     pub(super) grpc_expiry: Expiry,
@@ -81,7 +81,7 @@ impl Process {
         }
         let listeners = listen(&options)?;
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
-        let public_url = url_for_people(&options, http)?;
+        let public_url = resolve_public_url(&options, http)?;
         for doubt in public_url::doubts(&public_url).as_slice() {
             tracing::warn!(%doubt, "links to the web UI may not work");
         }
@@ -113,7 +113,7 @@ impl Process {
             storage,
             local,
             clock,
-            folder: data_dir,
+            data_dir,
             http,
             grpc,
             public_url,
@@ -124,8 +124,8 @@ impl Process {
         Ok((process, listeners))
     }
 
-    pub(super) fn keys_folder(&self) -> &Path {
-        self.options.keys.as_deref().unwrap_or(self.folder.path())
+    pub(super) fn keys_dir(&self) -> &Path {
+        self.options.keys.as_deref().unwrap_or(self.data_dir.path())
     }
 
     /// This coordinator's membership record. `own` is the address to use if gRPC listens on all
@@ -165,7 +165,7 @@ impl Process {
             true => format!("https://localhost:{}", self.grpc.port()),
             false => format!("https://{}", self.grpc),
         };
-        context::write(self.folder.path(), endpoint, &keys.folder, token)
+        context::write(self.data_dir.path(), endpoint, &keys.directory, token)
     }
 
     pub(super) fn serve_http(
@@ -220,7 +220,7 @@ impl Process {
         let names = tls::server_names(self.grpc, &self.public_url, &self.options.grpc_names);
         let own = keys
             .authority
-            .kept_certificate(self.folder.path(), &names)?;
+            .kept_certificate(self.data_dir.path(), &names)?;
         let server_tls = self
             .grpc_tls
             .get_or_init(|| ServerTls::new(Some(own), self.options.grpc_certificate.clone()));
@@ -230,7 +230,8 @@ impl Process {
         let limit = ConnectionLimit::new(budget.grpc, IntakeStatus::default())
             .evicting(self.counters.grpc_evicted.clone());
         let full = self.counters.grpc_full.clone();
-        let listener = LimitedListener::spawn(listener, server_tls.grpc()?, limit, full, &self.servers);
+        let listener =
+            LimitedListener::spawn(listener, server_tls.grpc()?, limit, full, &self.servers);
         let unused = self.counters.grpc_unused.clone();
         let connections = ReceiverStream::new(listener.connections).map_ok(move |stream| {
             stream.with_first_request_deadline(grpc::FIRST_CALL_TIMEOUT, unused.clone())
@@ -243,7 +244,7 @@ impl Process {
     }
 
     /// Serves the configured certificates to new connections.
-    pub(super) fn change_certificates(&self, options: &Options) {
+    pub(super) fn reload_certificates(&self, options: &Options) {
         if let Some(server_tls) = self.grpc_tls.get() {
             server_tls.change(options.grpc_certificate.clone());
             self.grpc_expiry.set(options.grpc_certificate.as_ref());
@@ -272,7 +273,7 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
 }
 
 /// The configured public URL, or else the URL of the HTTP listener.
-fn url_for_people(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
+fn resolve_public_url(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
     let certificate = options.http_certificate.as_ref();
     let scheme = certificate.map_or("http", |_| "https");
     let host = match http.ip().is_unspecified() {

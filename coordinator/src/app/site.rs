@@ -124,7 +124,7 @@ impl Demo {
             site_address: self.site_address,
             inbox: self.inbox,
             status_page: self.status_page,
-            places: self.places,
+            stream_permits: self.places,
             stop: self.stop,
         }
     }

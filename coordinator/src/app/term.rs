@@ -17,7 +17,7 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
-use super::Leading;
+use super::LeaderState;
 use super::process::Process;
 use super::provision::Provisioner;
 use crate::api::Gateway;
@@ -128,7 +128,7 @@ impl Term {
                 .await?;
         }
         if let Some(directory) = options.provision.clone() {
-            let keys = keys.folder.clone();
+            let keys = keys.directory.clone();
             let provisioner = Provisioner::start(directory, keys, &engine).await;
             self.spawn("provisioning", provisioner.run(engine.clone()));
         }
@@ -140,7 +140,7 @@ impl Term {
             metrics,
         });
         let stop = self.notifier.stop_token();
-        let run = worker.under(lease.clone()).run(mailbox, stop.clone());
+        let run = worker.with_lease(lease.clone()).run(mailbox, stop.clone());
         self.notifier.spawn("notifier", Policy::Critical, run);
         if let Some(smtp) = options.smtp.clone() {
             let sender = MailingSender::new(engine.clone(), smtp, self.link_base())?;
@@ -209,7 +209,7 @@ impl Term {
                     .options
                     .store
                     .is_none()
-                    .then(|| process.folder.path().to_owned()),
+                    .then(|| process.data_dir.path().to_owned()),
                 min_free_space: process.options.min_free_space,
                 coordinators: Some(coordinators),
                 enrollment: keys.authority.der().map(|ca| grpc::Enrollment {
@@ -270,7 +270,7 @@ impl Term {
             async move { reporter.report_outage().await },
         );
         let ca = keys.authority.pem().to_owned();
-        process.leading.send_replace(Some(Leading {
+        process.leading.send_replace(Some(LeaderState {
             engine,
             web_sessions,
             demo,
@@ -297,23 +297,23 @@ impl Term {
         // If the process is stopping, this engine still completes in-flight requests.
         let servers = async {
             if process.servers.stop_token().is_cancelled() {
-                end("doors", &process.servers).await;
+                stop_tasks("doors", &process.servers).await;
             }
         };
-        tokio::join!(servers, end("streams", &self.streams));
+        tokio::join!(servers, stop_tasks("streams", &self.streams));
         process.dispatcher.set_waiting(
             "this coordinator is no longer the leader",
             process.clock.now(),
         );
-        end("notifier", &self.notifier).await;
-        end("engine", &self.core).await;
+        stop_tasks("notifier", &self.notifier).await;
+        stop_tasks("engine", &self.core).await;
         let failed = self.core.has_failed();
         let closed = self.stores.close().await;
         if let Some(failure) = self.stores.failure() {
             return Err(failure.into());
         }
         closed?;
-        anyhow::ensure!(!failed, super::PART_FAILED);
+        anyhow::ensure!(!failed, super::COMPONENT_FAILED);
         Ok(())
     }
 
@@ -371,7 +371,7 @@ fn notify_addresses(process: &Process) -> AddressPolicy {
     policy.with(options.allow_net.iter().copied())
 }
 
-async fn end(part: &str, tasks: &Supervisor) {
+async fn stop_tasks(part: &str, tasks: &Supervisor) {
     if !tasks.shut_down(STEP_TIMEOUT).await {
         tracing::warn!(part, "component did not stop in time");
     }

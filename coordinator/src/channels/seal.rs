@@ -19,19 +19,19 @@ use super::{Checker, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::engine::CommandError;
 
 /// Validated channel settings with encrypted secrets, and any generated secret to show once.
-pub(crate) type Checked = (ChannelKind, Option<String>);
+pub(crate) type ValidatedChannel = (ChannelKind, Option<String>);
 
 impl Checker {
     /// Runs [`Self::seal`] on a blocking thread, because it may query the SMTP server.
     ///
     /// # Errors
     /// The coordinator is stopping.
-    pub(crate) async fn seal_waiting(
+    pub(crate) async fn seal_async(
         self: &Arc<Self>,
         input: Option<Kind>,
         stored: Option<ChannelKind>,
         problems: &mut Problems,
-    ) -> Result<Option<Checked>, CommandError> {
+    ) -> Result<Option<ValidatedChannel>, CommandError> {
         let checker = Arc::clone(self);
         let work = tokio::task::spawn_blocking(move || {
             let mut found = Problems::none();
@@ -55,11 +55,11 @@ impl Checker {
         input: Option<&Kind>,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
-    ) -> Option<Checked> {
+    ) -> Option<ValidatedChannel> {
         let kind = match input {
             Some(Kind::Webhook(webhook)) => return self.webhook(webhook, stored, problems),
             Some(Kind::Email(email)) => ChannelKind::Email {
-                to: noted(self.email(&email.to), problems)?,
+                to: ok_or_record(self.email(&email.to), problems)?,
             },
             Some(Kind::Inbox(_)) if stored == Some(&ChannelKind::Inbox) => ChannelKind::Inbox,
             Some(Kind::Inbox(_)) => {
@@ -103,8 +103,8 @@ impl Checker {
         let kept = |name: &str| kept.get(name).and_then(secret_of);
         let url = input.settings.get(URL).filter(|url| !url.is_empty());
         let url = url.map_or(service.address, String::as_str);
-        let receiver = noted(
-            self.receiver(service.name, url, was_shown.zip(kept(URL))),
+        let receiver = ok_or_record(
+            self.destination_url(service.name, url, was_shown.zip(kept(URL))),
             problems,
         );
         if url.is_empty() || (url == MASK && receiver.is_none()) {
@@ -120,13 +120,14 @@ impl Checker {
             let field = format!("{}.{name:.40}", service.name);
             match value.as_str() {
                 MASK => {
-                    let plaintext = keep(&field, kept(name), has_moved).and_then(|sealed| {
-                        let plaintext = self.key.unseal_text(&sealed.0);
-                        plaintext.map_err(|error| {
-                            problem(&field, error.to_string(), "specify the value")
-                        })
-                    });
-                    match noted(plaintext, problems) {
+                    let plaintext =
+                        reuse_stored(&field, kept(name), has_moved).and_then(|sealed| {
+                            let plaintext = self.key.unseal_text(&sealed.0);
+                            plaintext.map_err(|error| {
+                                problem(&field, error.to_string(), "specify the value")
+                            })
+                        });
+                    match ok_or_record(plaintext, problems) {
                         Some(value) => settings.set(name, &value),
                         None => is_complete = false,
                     }
@@ -138,10 +139,10 @@ impl Checker {
         if !is_complete {
             return None;
         }
-        let settings = noted(service.checked(settings), problems)?;
+        let settings = ok_or_record(service.checked(settings), problems)?;
         let store = |(name, value): (&str, &str)| {
             let value = match service.setting(name).is_some_and(|it| it.is_secret) {
-                true => StoredValue::Secret(self.sealed(value, kept(name))),
+                true => StoredValue::Secret(self.encrypt_or_reuse(value, kept(name))),
                 false => StoredValue::Plain(value.to_owned()),
             };
             (name.to_owned(), value)
@@ -154,16 +155,16 @@ impl Checker {
     }
 
     /// Encrypts `text`, reusing the stored ciphertext if the secret is unchanged.
-    fn sealed(&self, text: &str, kept: Option<&Sealed>) -> Sealed {
+    fn encrypt_or_reuse(&self, text: &str, kept: Option<&Sealed>) -> Sealed {
         let sealed = Sealed(self.key.seal(text.as_bytes()));
-        kept.filter(|kept| self.same(kept, &sealed))
+        kept.filter(|kept| self.has_same_plaintext(kept, &sealed))
             .cloned()
             .unwrap_or(sealed)
     }
 
     /// Normalizes and encrypts a URL. A URL of a service that this `kind` cannot send to is
     /// rejected, unless the channel already has it, so that existing channels remain editable.
-    fn receiver(
+    fn destination_url(
         &self,
         kind: &str,
         text: &str,
@@ -176,7 +177,7 @@ impl Checker {
         }
         let text = service::pasted_url(text);
         let (shown, url) = self.url(kind, &text)?;
-        if let Some((_, kept)) = kept.filter(|(_, kept)| self.same(kept, &url)) {
+        if let Some((_, kept)) = kept.filter(|(_, kept)| self.has_same_plaintext(kept, &url)) {
             return Ok((shown, kept.clone()));
         }
         match service::misplaced(kind, &text) {
@@ -190,14 +191,14 @@ impl Checker {
         input: &v1::WebhookChannel,
         stored: Option<&ChannelKind>,
         problems: &mut Problems,
-    ) -> Option<Checked> {
+    ) -> Option<ValidatedChannel> {
         let (kept_url, kept_secret) = match stored {
             Some(ChannelKind::Webhook {
                 shown, url, secret, ..
             }) => (Some((shown, url)), Some(secret)),
             Some(_) | None => (None, None),
         };
-        let url = self.receiver("webhook", &input.url, kept_url);
+        let url = self.destination_url("webhook", &input.url, kept_url);
         let secret = match (input.secret.as_str(), kept_secret) {
             (MASK | "", Some(kept)) => Ok((kept.clone(), None)),
             (MASK, None) => Err(not_stored("webhook.secret")),
@@ -205,18 +206,20 @@ impl Checker {
             (secret, kept) => {
                 let sealed = self.webhook_secret(Some(secret), random::bytes());
                 sealed.map(|(sealed, generated)| match kept {
-                    Some(kept) if self.same(kept, &sealed) => (kept.clone(), generated),
+                    Some(kept) if self.has_same_plaintext(kept, &sealed) => {
+                        (kept.clone(), generated)
+                    }
                     Some(_) | None => (sealed, generated),
                 })
             }
         };
-        let url = noted(url, problems);
-        let secret = noted(secret, problems);
+        let url = ok_or_record(url, problems);
+        let secret = ok_or_record(secret, problems);
         let has_moved = url
             .as_ref()
             .zip(kept_url)
             .is_some_and(|(new, old)| !is_same_origin(&new.0, old.0));
-        let (template, headers) = noted(
+        let (template, headers) = ok_or_record(
             self.template_and_headers(input, stored, has_moved),
             problems,
         )?;
@@ -258,15 +261,15 @@ impl Checker {
                 problems.add("webhook.template", NO_TEMPLATES, NO_TEMPLATES_REMEDY);
                 None
             }
-            MASK => noted(
-                keep("webhook.template", kept_template, has_moved),
+            MASK => ok_or_record(
+                reuse_stored("webhook.template", kept_template, has_moved),
                 &mut problems,
             ),
             _ => {
                 let content_type = pairs
                     .iter()
                     .find(|(name, _)| name.eq_ignore_ascii_case("content-type"));
-                let sealed = self.sealed(&input.template, kept_template);
+                let sealed = self.encrypt_or_reuse(&input.template, kept_template);
                 let check = match kept_template == Some(&sealed) {
                     true => template::check_stored,
                     false => template::check,
@@ -278,11 +281,13 @@ impl Checker {
         let header = |(name, value): (&str, &str)| {
             let kept = kept_headers.get(name).and_then(secret_of);
             let value = match value {
-                MASK => StoredValue::Secret(noted(
-                    keep("webhook.header", kept, has_moved),
+                MASK => StoredValue::Secret(ok_or_record(
+                    reuse_stored("webhook.header", kept, has_moved),
                     &mut problems,
                 )?),
-                _ if is_secret_header(name) => StoredValue::Secret(self.sealed(value, kept)),
+                _ if is_secret_header(name) => {
+                    StoredValue::Secret(self.encrypt_or_reuse(value, kept))
+                }
                 _ => StoredValue::Plain(value.to_owned()),
             };
             Some((name.to_owned(), value))
@@ -292,7 +297,7 @@ impl Checker {
     }
 
     /// Compares plaintexts, because encryption is randomized.
-    fn same(&self, one: &Sealed, other: &Sealed) -> bool {
+    fn has_same_plaintext(&self, one: &Sealed, other: &Sealed) -> bool {
         match (self.key.unseal(&one.0), self.key.unseal(&other.0)) {
             (Ok(one), Ok(other)) => *one == *other,
             (Ok(_) | Err(_), _) => false,
@@ -314,7 +319,7 @@ fn is_same_origin(one: &str, other: &str) -> bool {
 
 /// The stored secret that a `…` refers to. It is not reused if the host has changed, because an
 /// editor could otherwise send it to their own server.
-fn keep(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, Problems> {
+fn reuse_stored(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, Problems> {
     match kept {
         Some(_) if has_moved => Err(problem(
             field,
@@ -345,6 +350,6 @@ pub(crate) fn show_once(mut channel: v1::Channel, generated: Option<String>) -> 
     channel
 }
 
-fn noted<T>(result: Result<T, Problems>, problems: &mut Problems) -> Option<T> {
+fn ok_or_record<T>(result: Result<T, Problems>, problems: &mut Problems) -> Option<T> {
     result.map_err(|more| problems.extend(more)).ok()
 }

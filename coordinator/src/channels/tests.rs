@@ -22,7 +22,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, Problems>) -> String {
 }
 
 #[test]
-fn a_webhook_is_shown_without_what_may_be_a_key() {
+fn a_displayed_webhook_url_omits_possible_secrets() {
     let (shown, sealed) = checker()
         .url(
             "webhook",
@@ -39,7 +39,7 @@ fn a_webhook_is_shown_without_what_may_be_a_key() {
 }
 
 #[test]
-fn urls_that_are_no_webhooks_are_refused_with_the_remedy() {
+fn invalid_webhook_urls_are_rejected_with_a_remedy() {
     for (url, part) in [
         ("", "is not a valid URL"),
         ("hooks.example.com/x", "is not a valid URL"),
@@ -60,7 +60,7 @@ fn urls_that_are_no_webhooks_are_refused_with_the_remedy() {
 }
 
 #[test]
-fn addresses_that_the_operator_allowed_are_taken() {
+fn addresses_in_allowed_networks_are_accepted() {
     let local = Checker {
         addresses: AddressPolicy::local(),
         ..checker()
@@ -71,7 +71,7 @@ fn addresses_that_the_operator_allowed_are_taken() {
 }
 
 #[test]
-fn a_secret_is_made_where_none_is_given() {
+fn a_missing_signing_secret_is_generated() {
     let (sealed, made) = checker().webhook_secret(None, [7; 32]).unwrap();
     let made = made.unwrap();
     assert!(check_secret(&made).is_ok(), "{made}");
@@ -79,7 +79,7 @@ fn a_secret_is_made_where_none_is_given() {
 }
 
 #[test]
-fn a_secret_that_is_none_is_refused() {
+fn an_invalid_signing_secret_is_rejected() {
     let good = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
     let (_, made) = checker().webhook_secret(Some(good), [7; 32]).unwrap();
     assert_eq!(made, None);
@@ -103,7 +103,7 @@ fn a_secret_that_is_none_is_refused() {
 }
 
 #[test]
-fn receivers_are_checked_all_at_once_and_kept_once() {
+fn recipients_are_all_validated_and_deduplicated() {
     let to = |list: &[&str]| list.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>();
     let kept = checker().email(&to(&["ops@example.com", " OPS@example.com "]));
     assert_eq!(kept.unwrap(), ["ops@example.com"]);
@@ -119,7 +119,7 @@ fn receivers_are_checked_all_at_once_and_kept_once() {
 }
 
 #[test]
-fn mail_without_a_relay_is_refused_with_the_full_line_to_set() {
+fn email_without_an_smtp_server_is_rejected_with_example_settings() {
     let without = Checker {
         mail: None,
         ..checker()
@@ -130,7 +130,7 @@ fn mail_without_a_relay_is_refused_with_the_full_line_to_set() {
 }
 
 #[test]
-fn a_refused_url_is_named_by_its_kind() {
+fn a_url_error_has_the_channel_type_in_its_field() {
     for kind in ["webhook", "slack", "discord"] {
         let refused = refusal(checker().url(kind, "nowhere"));
         assert_eq!(
@@ -141,7 +141,7 @@ fn a_refused_url_is_named_by_its_kind() {
 }
 
 #[tokio::test]
-async fn an_address_that_the_relay_cannot_take_is_refused_with_cause_and_remedy() {
+async fn an_address_unsupported_by_the_smtp_server_is_rejected_with_cause_and_remedy() {
     let relay = crate::smtp::testkit::Relay::start().await;
     let checker = Checker {
         mail: Some(smtp(relay.port)),
@@ -159,7 +159,7 @@ async fn an_address_that_the_relay_cannot_take_is_refused_with_cause_and_remedy(
 }
 
 #[test]
-fn a_url_without_its_scheme_is_refused_with_what_to_write() {
+fn a_url_without_a_scheme_is_rejected_with_a_remedy() {
     for url in [
         "hooks.example.com/x",
         "hooks.example.com:9000/x",
@@ -173,7 +173,7 @@ fn a_url_without_its_scheme_is_refused_with_what_to_write() {
 }
 
 #[test]
-fn pasted_receivers_are_kept_as_plain_addresses() {
+fn pasted_recipients_are_stored_as_plain_addresses() {
     let pasted = "Ana <ana@example.com>; mailto:bob@example.com".to_owned();
     let kept = checker().email(&[pasted]).unwrap();
     assert_eq!(kept, ["ana@example.com", "bob@example.com"]);

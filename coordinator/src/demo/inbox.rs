@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use vigilmon_common::time::Time;
 
 /// Beyond this many notifications, the oldest is dropped.
-const KEPT_MAX: usize = 200;
+const MESSAGES_MAX: usize = 200;
 
 /// Recent notifications. Clones share the same inbox.
 #[derive(Clone, Debug, Default)]
@@ -36,12 +36,12 @@ impl Inbox {
     }
 
     /// Adds a notification unless its idempotency key is already present.
-    pub(crate) fn take(&self, message: InboxMessage) {
+    pub(crate) fn push(&self, message: InboxMessage) {
         let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if messages.iter().any(|known| known.key == message.key) {
             return;
         }
-        if messages.len() == KEPT_MAX {
+        if messages.len() == MESSAGES_MAX {
             messages.pop_front();
         }
         messages.push_back(message);
@@ -63,13 +63,13 @@ mod tests {
     }
 
     #[test]
-    fn the_inbox_is_bounded_and_takes_a_key_once() {
+    fn the_inbox_is_bounded_and_deduplicates_by_key() {
         let inbox = Inbox::default();
-        for key in (0..KEPT_MAX + 5).flat_map(|key| [key, key]) {
-            inbox.take(message(key));
+        for key in (0..MESSAGES_MAX + 5).flat_map(|key| [key, key]) {
+            inbox.push(message(key));
         }
         let messages = inbox.messages();
-        assert_eq!(messages.len(), KEPT_MAX);
+        assert_eq!(messages.len(), MESSAGES_MAX);
         assert_eq!(messages[0].key, "5");
     }
 }

@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_runtime::clock::SharedClock;
 
 /// The first run starts immediately.
-const EVERY: Duration = Duration::from_secs(4);
-const PATIENCE: Duration = Duration::from_secs(4);
+const INTERVAL: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The periodic job that the demo heartbeat monitors.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl DemoJob {
     pub fn new(site: String, ping_url: String) -> anyhow::Result<Self> {
         let client = Client::builder()
             .user_agent(concat!("demo-job/", env!("CARGO_PKG_VERSION")))
-            .timeout(PATIENCE)
+            .timeout(REQUEST_TIMEOUT)
             // Both URLs are local.
             .no_proxy()
             .build()
@@ -46,10 +46,10 @@ impl DemoJob {
     /// # Errors
     /// Never. The heartbeat detects failed runs.
     pub async fn run(self, clock: SharedClock, stop: CancellationToken) -> anyhow::Result<()> {
-        let mut ticks = tokio::time::interval(EVERY);
+        let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while stop.run_until_cancelled(ticks.tick()).await.is_some() {
-            match stop.run_until_cancelled(self.work(&clock)).await {
+            match stop.run_until_cancelled(self.run_once(&clock)).await {
                 Some(Ok(())) => {}
                 // The URL has been stripped from the error.
                 Some(Err(error)) => tracing::debug!(%error, "demo job run failed"),
@@ -59,7 +59,7 @@ impl DemoJob {
         Ok(())
     }
 
-    async fn work(&self, clock: &SharedClock) -> anyhow::Result<()> {
+    async fn run_once(&self, clock: &SharedClock) -> anyhow::Result<()> {
         let began = clock.monotonic();
         let response = self.client.get(&self.site).send().await;
         let response = response.map_err(reqwest::Error::without_url)?;

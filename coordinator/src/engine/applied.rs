@@ -19,17 +19,17 @@ struct State {
 
 /// The history number up to which all results are applied.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Applied(Arc<Mutex<State>>);
+pub(crate) struct AppliedWatermark(Arc<Mutex<State>>);
 
 /// An in-flight batch. If dropped without [`Ticket::applied`], it blocks the watermark permanently,
 /// so that the batch is replayed after the restart.
 pub(crate) struct Ticket {
-    of: Applied,
+    watermark: AppliedWatermark,
     number: u64,
     no: HistoryNo,
 }
 
-impl Applied {
+impl AppliedWatermark {
     /// Starts from the stored watermark.
     pub(crate) fn new(mark: HistoryNo) -> Self {
         let state = State {
@@ -47,7 +47,7 @@ impl Applied {
         state.next += 1;
         state.floors.insert(number, last);
         Ticket {
-            of: self.clone(),
+            watermark: self.clone(),
             number,
             no: last,
         }
@@ -82,7 +82,7 @@ impl Ticket {
 
     /// Records that the batch is applied and its effects are committed.
     pub(crate) fn applied(self) {
-        let mut state = self.of.lock();
+        let mut state = self.watermark.lock();
         state.floors.remove(&self.number);
         state.newest = state.newest.max(self.no);
     }
@@ -93,8 +93,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mark_stays_below_every_group_under_way() {
-        let applied = Applied::new(HistoryNo(5));
+    fn the_watermark_stays_below_every_in_flight_batch() {
+        let applied = AppliedWatermark::new(HistoryNo(5));
         let mut slow = applied.begin(HistoryNo(5));
         let mut quick = applied.begin(HistoryNo(5));
         slow.stored(HistoryNo(6));
@@ -107,8 +107,8 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_failed_holds_the_mark() {
-        let applied = Applied::new(HistoryNo(5));
+    fn a_failed_batch_blocks_the_watermark() {
+        let applied = AppliedWatermark::new(HistoryNo(5));
         let mut failed = applied.begin(HistoryNo(5));
         failed.stored(HistoryNo(6));
         drop(failed);

@@ -64,7 +64,7 @@ pub(crate) struct OperatorAction {
     pub(crate) monitor: MonitorId,
     pub(crate) incident: IncidentId,
     pub(crate) by: Actor,
-    pub(crate) what: ActionKind,
+    pub(crate) kind: ActionKind,
     /// Receives the updated incident.
     pub(crate) reply: oneshot::Sender<Result<Incident, CommandError>>,
 }
@@ -147,10 +147,7 @@ pub enum CommandError {
     },
     /// The name is taken.
     #[error("{} `{name}` already exists", object.as_str())]
-    Exists {
-        object: Object,
-        name: String,
-    },
+    Exists { object: Object, name: String },
     /// The object changed since the caller read it.
     #[error("{} `{reference}` was modified concurrently; reload it and try again", object.as_str())]
     Conflict {
@@ -186,7 +183,7 @@ pub(crate) fn not_found(object: Object, reference: &str) -> CommandError {
 }
 
 /// Fails with a conflict if `etag` is set and differs from the stored version.
-pub(crate) fn same_version(
+pub(crate) fn check_etag(
     etag: Option<u64>,
     version: u64,
     object: Object,

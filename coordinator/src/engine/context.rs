@@ -14,7 +14,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
 use super::accounts::SharedAccounts;
-use super::applied::Applied;
+use super::applied::AppliedWatermark;
 use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
@@ -62,9 +62,9 @@ impl Notifier for NoopNotifier {
 
 /// Allocates outbox entry IDs, which keep increasing across restarts.
 #[derive(Debug)]
-pub(crate) struct RowIds(AtomicU64);
+pub(crate) struct OutboxIds(AtomicU64);
 
-impl RowIds {
+impl OutboxIds {
     /// Continues after the highest ID ever stored.
     pub(crate) fn above(newest: u64) -> Self {
         Self(AtomicU64::new(newest + 1))
@@ -83,8 +83,8 @@ pub(crate) struct EngineContext {
     pub(crate) constants: Arc<Constants>,
     pub(crate) dispatch: Arc<Dispatch>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) applied: Applied,
-    pub(crate) rows: Arc<RowIds>,
+    pub(crate) applied: AppliedWatermark,
+    pub(crate) outbox_ids: Arc<OutboxIds>,
     pub(crate) notifier: Arc<dyn Notifier>,
     pub(crate) projects: Projects,
     pub(crate) accounts: SharedAccounts,

@@ -54,7 +54,7 @@ use crate::store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord};
 /// Minimum length of an agent ID prefix.
 const ID_PREFIX_MIN: usize = 4;
 /// Maximum number of candidates listed in an ambiguous agent error.
-const AGENTS_NAMED_MAX: usize = 10;
+const CANDIDATES_MAX: usize = 10;
 
 /// An agent's connection state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -591,7 +591,9 @@ impl Directory {
                 ReasonCode::RegionLost,
                 "no agent is connected in this region",
             ),
-            Some(capability) => Reason::new(ReasonCode::AgentCapability, monitor::lacking(capability)),
+            Some(capability) => {
+                Reason::new(ReasonCode::AgentCapability, monitor::lacking(capability))
+            }
         })
     }
 
@@ -655,7 +657,7 @@ impl Directory {
         for region in regions.filter(|region| region.standing == Standing::Abstaining) {
             let public_only = self.is_public_only(&region.region);
             let why = |owner: &Self| {
-                owner.why_unchecked(monitor, &region.region, &region.agents, public_only)
+                owner.abstention_reason(monitor, &region.region, &region.agents, public_only)
             };
             if let Some(why) = self.in_region(&region.region, why) {
                 region.because = why;
@@ -664,7 +666,7 @@ impl Directory {
     }
 
     /// `agents` are the region's agents to which the monitor is assigned.
-    fn why_unchecked(
+    fn abstention_reason(
         &self,
         monitor: &Monitor,
         region: &Region,
@@ -686,7 +688,7 @@ impl Directory {
     }
 
     /// Adds the reason to each region that has no vote because its agents cannot check the monitor.
-    pub(crate) fn explain(&self, views: &mut HashMap<MonitorId, View>) {
+    pub(crate) fn explain_abstentions(&self, views: &mut HashMap<MonitorId, View>) {
         self.note_rejects(views);
         if let Some(default) = &self.shared_agents {
             default.read().note_rejects(views);
@@ -766,7 +768,7 @@ impl AgentView {
 fn ambiguous_agent(several: &[&AgentView], criterion: &str, reference: &str) -> CommandError {
     let mut sorted = several.to_vec();
     sorted.sort_by_key(|a| (&a.record.region, a.record.id));
-    let shown = sorted.iter().take(AGENTS_NAMED_MAX);
+    let shown = sorted.iter().take(CANDIDATES_MAX);
     let shown: Vec<String> = shown
         .map(|a| format!("{} ({}, {})", a.record.id, a.record.region, a.state()))
         .collect();

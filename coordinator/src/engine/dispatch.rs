@@ -33,7 +33,7 @@ pub enum ToAgent {
     Close(Leave),
 }
 
-struct Live {
+struct LiveSession {
     session: SessionId,
     revision: u64,
     sender: mpsc::Sender<ToAgent>,
@@ -47,7 +47,7 @@ pub(crate) struct Dispatch {
 }
 
 struct Table {
-    live: HashMap<AgentId, Live>,
+    live: HashMap<AgentId, LiveSession>,
     budgets: Budgets,
 }
 
@@ -61,7 +61,7 @@ impl Dispatch {
     }
 
     /// Registers a session and closes the agent's previous one.
-    pub(crate) fn enter(
+    pub(crate) fn register(
         &self,
         agent: AgentId,
         session: SessionId,
@@ -70,7 +70,7 @@ impl Dispatch {
     ) {
         let former = self.lock().live.insert(
             agent,
-            Live {
+            LiveSession {
                 session,
                 revision,
                 sender,
@@ -82,7 +82,7 @@ impl Dispatch {
     }
 
     /// Unregisters a session unless it was replaced. Returns whether it was the live session.
-    pub(crate) fn leave(&self, agent: AgentId, session: SessionId) -> bool {
+    pub(crate) fn unregister(&self, agent: AgentId, session: SessionId) -> bool {
         let mut table = self.lock();
         let is_live = table
             .live
@@ -124,7 +124,7 @@ impl Dispatch {
 
     /// Sends a delta. If the queue is full, closes the session, after which the agent gets a
     /// snapshot.
-    pub(crate) fn delta(&self, agent: AgentId, delta: Delta) {
+    pub(crate) fn send_delta(&self, agent: AgentId, delta: Delta) {
         let mut table = self.lock();
         let Some(live) = table.live.get_mut(&agent) else {
             return;
@@ -136,7 +136,7 @@ impl Dispatch {
     }
 
     /// Requests a vote summary for these monitors.
-    pub(crate) fn ask_summary(&self, agent: AgentId, monitors: Vec<MonitorId>) {
+    pub(crate) fn request_summary(&self, agent: AgentId, monitors: Vec<MonitorId>) {
         if let Some(live) = self.lock().live.get(&agent) {
             let _ = live.sender.try_send(ToAgent::AskSummary(monitors));
         }
@@ -182,7 +182,7 @@ impl Dispatch {
     }
 
     /// Requests an on-demand check for a waiting caller. Returns whether the request was queued.
-    pub(crate) fn ask(&self, agent: AgentId, request: CheckNow) -> bool {
+    pub(crate) fn request_check(&self, agent: AgentId, request: CheckNow) -> bool {
         let table = self.lock();
         let Some(live) = table.live.get(&agent) else {
             return false;
@@ -192,7 +192,7 @@ impl Dispatch {
 
     /// The numbers of `CheckNow` requests that exceeded a budget, and that could not be queued.
     #[must_use]
-    pub(crate) fn refused(&self) -> (u64, u64) {
+    pub(crate) fn dropped_checks(&self) -> (u64, u64) {
         (
             self.lock().budgets.refused(),
             self.undelivered.load(Ordering::Relaxed),

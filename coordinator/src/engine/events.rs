@@ -20,7 +20,7 @@ use crate::store::{Change, CommitNo, EventRecord, HistoryRecord, PendingId, Stor
 /// The number of events kept in memory. Watchers that lag further read from the stores.
 const RECENT_MAX: usize = 4096;
 /// Maximum number of events per read.
-const GIVEN_MAX: usize = 256;
+const BATCH_MAX: usize = 256;
 /// Maximum number of concurrent watchers.
 const WATCHERS_MAX: usize = 256;
 /// How many of them are reserved for `default`.
@@ -51,7 +51,7 @@ struct Recent {
 
 impl Recent {
     /// The cursor up to which all events are published.
-    fn shown(&self) -> PendingId {
+    fn published_until(&self) -> PendingId {
         let floor = self.floors.values().copied().min();
         PendingId::end_of(floor.unwrap_or(self.newest).min(self.newest))
     }
@@ -67,8 +67,8 @@ pub(crate) struct Events {
 
 /// The events of an in-flight commit. Dropping this without `committed` blocks all later events,
 /// which happens only when a store failure ends the process.
-pub(crate) struct Underway {
-    of: Events,
+pub(crate) struct PendingEvents {
+    publisher: Events,
     number: u64,
     events: Vec<EventRecord>,
 }
@@ -91,7 +91,7 @@ impl Events {
     }
 
     /// Registers changes that are about to be committed. `None` if they contain no event.
-    pub(crate) fn begin(&self, changes: &[Change]) -> Option<Underway> {
+    pub(crate) fn begin(&self, changes: &[Change]) -> Option<PendingEvents> {
         let mut events = Vec::new();
         for (place, change) in (0..).zip(changes) {
             if let Change::Record(HistoryRecord::Event(event)) = change {
@@ -108,8 +108,8 @@ impl Events {
         recent.next += 1;
         let below = recent.newest;
         recent.floors.insert(number, below);
-        Some(Underway {
-            of: self.clone(),
+        Some(PendingEvents {
+            publisher: self.clone(),
             number,
             events,
         })
@@ -117,7 +117,7 @@ impl Events {
 
     /// The cursor after all published events.
     pub(crate) fn now(&self) -> PendingId {
-        self.lock().shown()
+        self.lock().published_until()
     }
 
     /// The events after `cursor`, oldest first. If it is too old, `Err` has the cursor at which the
@@ -127,13 +127,13 @@ impl Events {
         if cursor < recent.since {
             return Err(recent.since);
         }
-        let published = recent.shown();
+        let published = recent.published_until();
         if cursor >= published {
             return Ok(Vec::new());
         }
         let later = (Bound::Excluded(cursor), Bound::Included(published));
         let later = recent.events.range(later);
-        Ok(later.take(GIVEN_MAX).map(|(_, e)| e.clone()).collect())
+        Ok(later.take(BATCH_MAX).map(|(_, e)| e.clone()).collect())
     }
 
     fn lock(&self) -> MutexGuard<'_, Recent> {
@@ -141,10 +141,10 @@ impl Events {
     }
 }
 
-impl Underway {
+impl PendingEvents {
     /// Publishes the events under their commit number.
     pub(crate) fn committed(self, commit: CommitNo) {
-        let mut recent = self.of.lock();
+        let mut recent = self.publisher.lock();
         recent.floors.remove(&self.number);
         recent.newest = recent.newest.max(commit);
         for mut event in self.events {
@@ -157,7 +157,7 @@ impl Underway {
             recent.since = oldest;
         }
         drop(recent);
-        self.of.changed.send_modify(|n| *n += 1);
+        self.publisher.changed.send_modify(|n| *n += 1);
     }
 }
 
@@ -220,7 +220,7 @@ impl Watcher {
             changed: events.changed.subscribe(),
             _permit: permit,
         };
-        watcher.is_kept().await?;
+        watcher.check_retained().await?;
         Ok(watcher)
     }
 
@@ -240,8 +240,8 @@ impl Watcher {
             let mut found = match self.events.after(self.cursor) {
                 Ok(found) => found,
                 Err(since) => {
-                    self.is_kept().await?;
-                    let stored = self.stores.events(self.cursor, GIVEN_MAX).await?;
+                    self.check_retained().await?;
+                    let stored = self.stores.events(self.cursor, BATCH_MAX).await?;
                     if stored.is_empty() {
                         self.cursor = since;
                         continue;
@@ -264,7 +264,7 @@ impl Watcher {
         }
     }
 
-    async fn is_kept(&self) -> Result<(), WatchError> {
+    async fn check_retained(&self) -> Result<(), WatchError> {
         let oldest = self.stores.history.events_dropped_in(self.project).await?;
         if self.cursor < oldest {
             return Err(WatchError::TooOld { oldest });
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_shown_before_what_was_committed_earlier() {
+    async fn events_become_visible_in_commit_order() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let events = Events::new(CommitNo(0));
         let (slow, quick) = (vec![event(1)], vec![event(2)]);
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_watcher_goes_on_behind_its_cursor_over_a_restart_and_a_settling() {
+    async fn a_watcher_resumes_from_its_cursor_after_a_restart_and_a_move_to_history() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let events = Events::new(CommitNo(0));
         let mut watcher = Watcher::from(&events, &stores, ProjectId::DEFAULT, None)
@@ -359,7 +359,7 @@ mod tests {
     async fn a_watcher_skips_any_number_of_events_of_other_projects() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let (live, project) = (Events::new(CommitNo(0)), ProjectId::from_bytes([7; 16]));
-        let mut changes = vec![event(1); 2 * GIVEN_MAX + 1];
+        let mut changes = vec![event(1); 2 * BATCH_MAX + 1];
         let Some(Change::Record(HistoryRecord::Event(own))) = changes.last_mut() else {
             unreachable!()
         };
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cursor_that_is_too_old_or_unknown_is_refused() {
+    async fn an_expired_or_unknown_cursor_is_rejected() {
         let stores = memory::stores(Epoch::from_bytes([1; 16]));
         let events = Events::new(CommitNo(0));
         publish(&events, &stores, 1).await;

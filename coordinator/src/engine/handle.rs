@@ -34,7 +34,7 @@ mod status_pages;
 mod subscribers;
 mod uptime;
 
-pub(crate) use answers::Answers;
+pub(crate) use answers::PendingChecks;
 pub use answers::{CheckRow, CheckTarget};
 pub(crate) use door::HandedOver;
 pub(crate) use observe::ProjectSummary;
@@ -64,7 +64,7 @@ pub struct Handle {
     pub(crate) owners: Arc<[mpsc::Sender<ShardMessage>]>,
     pub(crate) heartbeats: Heartbeats,
     pub(crate) fleet: mpsc::Sender<Command>,
-    pub(crate) answers: Answers,
+    pub(crate) pending_checks: PendingChecks,
     pub(crate) tasks: Supervisor,
 }
 
@@ -344,7 +344,7 @@ impl Handle {
                     monitor: facts.id,
                     incident: id,
                     by,
-                    what: kind,
+                    kind,
                     reply,
                 };
                 if facts.is_heartbeat() {

@@ -21,22 +21,22 @@ use super::maintenance;
 use super::projects::ProjectState;
 use crate::store::{Change, HistoryRecord};
 
-const EVERY: Duration = Duration::from_secs(60);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Sweeps between two compactions. Each creates a block per monitor and agent. At a 30 s check
 /// interval that block has ten results, and costs a fraction of ten separate blocks.
-const SEAL_AT: u64 = 5;
+const SWEEPS_PER_COMPACTION: u64 = 5;
 /// Sweeps between two runs of log retention, which takes one query per project and channel.
-const EXPIRE_AT: u64 = 60;
+const SWEEPS_PER_EXPIRY: u64 = 60;
 /// Sweeps between two scans of all assignment spans.
-const SPANS_AT: u64 = 6 * 60;
+const SWEEPS_PER_SPAN_SCAN: u64 = 6 * 60;
 /// The pause between summarizing steps, which is longer than a step.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long raw results are kept.
-pub(crate) const RAW_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(crate) const RAW_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long response time summaries, uptime marks and assignment spans are kept.
-const FIGURES_KEPT: Duration = vigilmon_common::uptime::report::RETENTION;
+const STATISTICS_RETENTION: Duration = vigilmon_common::uptime::report::RETENTION;
 /// How long a closed incident stays in the state.
-const CLOSED_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
+const ARCHIVE_AFTER: Duration = Duration::from_secs(30 * 24 * 3600);
 /// How many closed incidents of an untrusted project stay in the state, which is held in memory.
 const UNTRUSTED_CLOSED_MAX: usize = 200;
 
@@ -46,7 +46,7 @@ pub(crate) async fn run(
     periods: Retention,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let mut tick = tokio::time::interval(EVERY);
+    let mut tick = tokio::time::interval(SWEEP_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut retention = retention_clock(&context).await?;
     let mut was_held = false;
@@ -67,7 +67,7 @@ pub(crate) async fn run(
                     );
                 }
                 was_held = is_held;
-                sweep(&context, sweeps.is_multiple_of(SEAL_AT), trusted).await?;
+                sweep(&context, sweeps.is_multiple_of(SWEEPS_PER_COMPACTION), trusted).await?;
                 let expiry = expire(&context, periods, sweeps, trusted);
                 stop.run_until_cancelled(expiry).await.transpose()?;
                 sweeps += 1;
@@ -101,12 +101,14 @@ async fn sweep(context: &EngineContext, compacts: bool, trusted: Time) -> anyhow
             .seal(context.applied.stored(), context.clock.now())
             .await?;
     }
-    history.drop_before(trusted - RAW_KEPT).await?;
+    history.drop_before(trusted - RAW_RETENTION).await?;
     history
-        .drop_summaries_before(trusted - FIGURES_KEPT)
+        .drop_summaries_before(trusted - STATISTICS_RETENTION)
         .await?;
-    history.drop_marks_before(trusted - FIGURES_KEPT).await?;
-    maintenance::sweep(context, trusted - FIGURES_KEPT).await?;
+    history
+        .drop_marks_before(trusted - STATISTICS_RETENTION)
+        .await?;
+    maintenance::sweep(context, trusted - STATISTICS_RETENTION).await?;
     let projects = context.projects.all();
     let old = projects.iter().flat_map(|it| to_archive(it, trusted));
     let old: Vec<_> = old.collect();
@@ -142,11 +144,13 @@ async fn expire(
     let Some(history) = context.stores.history.persistent() else {
         return Ok(());
     };
-    if sweeps.is_multiple_of(EXPIRE_AT) {
+    if sweeps.is_multiple_of(SWEEPS_PER_EXPIRY) {
         history.expire(periods, trusted).await?;
     }
-    if (sweeps + 1).is_multiple_of(SPANS_AT) {
-        history.drop_spans_before(trusted - FIGURES_KEPT).await?;
+    if (sweeps + 1).is_multiple_of(SWEEPS_PER_SPAN_SCAN) {
+        history
+            .drop_spans_before(trusted - STATISTICS_RETENTION)
+            .await?;
     }
     Ok(())
 }
@@ -156,7 +160,7 @@ fn to_archive(project: &ProjectState, now: Time) -> Vec<Arc<Incident>> {
     let mut closed = project.incidents.all();
     closed.retain(|it| it.resolved_at.is_some());
     closed.sort_by_key(|it| Reverse(it.resolved_at));
-    let mut kept = closed.partition_point(|it| it.resolved_at >= Some(now - CLOSED_KEPT));
+    let mut kept = closed.partition_point(|it| it.resolved_at >= Some(now - ARCHIVE_AFTER));
     if !project.settings().trusted {
         kept = kept.min(UNTRUSTED_CLOSED_MAX);
     }
@@ -172,16 +176,16 @@ mod tests {
     use vigilmon_common::uptime::Span;
 
     use super::*;
-    use crate::engine::testkit::{Scene, by, every, token_of};
+    use crate::engine::testkit::{Fixture, by, every, token_of};
 
     const TWO_YEARS: Duration = Duration::from_hours(2 * 365 * 24);
 
     /// The test clock does not drive tokio's timers, so this only runs the periodic tasks.
     async fn run_periodic_tasks() {
-        sleep(EVERY * 2).await;
+        sleep(SWEEP_INTERVAL * 2).await;
     }
 
-    async fn has_marks_before(scene: &Scene, time: Time) -> bool {
+    async fn has_marks_before(scene: &Fixture, time: Time) -> bool {
         let marks = scene.stores.history.marks(time - HOLD).await.unwrap();
         marks
             .iter()
@@ -190,7 +194,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_untrusted_project_keeps_only_its_newest_closed_incidents_in_the_state() {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         let project = Project {
             id: ProjectId::from_bytes([1; 16]),
             name: ProjectName::parse("acme").unwrap(),
@@ -222,7 +226,7 @@ mod tests {
 
     #[tokio::test]
     async fn paging_returns_archived_incidents_that_opened_in_the_same_millisecond() {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         for number in 0..40 {
             let job = scene.create(&format!("job-{number}"), every(3600)).await;
             scene.ping(job, Signal::Fail).await;
@@ -231,7 +235,7 @@ mod tests {
             scene.settle().await;
         }
         let engine = &scene.engine;
-        let later = scene.now() + CLOSED_KEPT * 2;
+        let later = scene.now() + ARCHIVE_AFTER * 2;
         sweep(&engine.context, false, later).await.unwrap();
         assert!(engine.incidents(false).is_empty());
         let (mut place, mut listed) = (None, 0);
@@ -248,15 +252,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn observed_time_survives_a_clock_that_is_briefly_wrong() {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         let job = scene.create("job", every(86_400)).await;
         scene.ping(job, Signal::Success).await;
         let from = scene.now();
         for _ in 0..5 {
             run_periodic_tasks().await;
-            scene.clock.advance(EVERY);
+            scene.clock.advance(SWEEP_INTERVAL);
         }
-        let to = from + EVERY * 3;
+        let to = from + SWEEP_INTERVAL * 3;
         let observed = async || {
             let job = scene.engine.watched("job").unwrap();
             let uptime = scene.engine.uptime(&[job], Span { from, to }).await;
@@ -277,11 +281,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn retention_waits_a_day_after_a_jump_across_restarts() {
-        let mut scene = Scene::start().await;
+        let mut scene = Fixture::start().await;
         let started = scene.now();
         run_periodic_tasks().await;
-        for downtime in [TWO_YEARS, EVERY] {
-            scene = scene.again(downtime).await;
+        for downtime in [TWO_YEARS, SWEEP_INTERVAL] {
+            scene = scene.restart(downtime).await;
             run_periodic_tasks().await;
             assert!(has_marks_before(&scene, started).await);
         }

@@ -123,7 +123,10 @@ impl ProjectState {
     /// See [`MaintenanceLog::announcements`].
     pub(super) fn announcements(&self, ids: &[MonitorId], now: Time) -> Vec<(Time, Announcement)> {
         let (directory, log) = (self.directory.read(), self.maintenance.read());
-        let entries: Vec<_> = ids.iter().filter_map(|id| target(&directory, *id)).collect();
+        let entries: Vec<_> = ids
+            .iter()
+            .filter_map(|id| target(&directory, *id))
+            .collect();
         log.announcements(&entries, now)
     }
 

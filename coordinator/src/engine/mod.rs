@@ -42,7 +42,7 @@ mod tests;
 mod trust;
 mod uptime;
 
-pub(crate) use command::same_version;
+pub(crate) use command::check_etag;
 pub use command::{Actor, Arrival, CommandError, Object};
 pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, WantedRegion};
 pub(crate) use context::NoopNotifier;

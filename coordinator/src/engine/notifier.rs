@@ -98,7 +98,7 @@ impl Channels for Handle {
     }
 
     fn next_row(&self) -> u64 {
-        self.context.rows.next()
+        self.context.outbox_ids.next()
     }
 
     async fn disable(&self, id: ChannelId, reason: String) {

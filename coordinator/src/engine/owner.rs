@@ -40,13 +40,13 @@ use crate::store::{Change, RegionResult};
 /// Mailbox capacity. Senders wait while it is full.
 pub(crate) const MAILBOX: usize = 4096;
 /// Maximum number of messages per batch and commit.
-const GROUP_MAX: usize = 256;
+const BATCH_MAX: usize = 256;
 /// Limits how long a wall clock change can go unnoticed.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// After a start or an edit, a due notification waits up to this long for new check results.
 const STEPS_WARM_UP: Duration = Duration::from_secs(90);
 /// How often the watermark of applied results is stored.
-const MARK_EVERY: Duration = Duration::from_secs(30);
+const WATERMARK_INTERVAL: Duration = Duration::from_secs(30);
 
 mod dependencies;
 mod holds;
@@ -59,7 +59,7 @@ use dependencies::Rechecks;
 pub(crate) use message::{AgentStatusChange, ShardMessage, histories, views};
 use page_updates::PageUpdates;
 
-struct Watched {
+struct MonitorEntry {
     monitor: Arc<Monitor>,
     state: MonitorState,
     armed: Option<Time>,
@@ -71,10 +71,10 @@ struct Watched {
     allowance: Allowance,
     awaited: Option<Box<holds::AwaitedChecks>>,
     /// The state loaded from the store already reflects all results that started up to this time.
-    settled: Time,
+    applied_until: Time,
 }
 
-impl Watched {
+impl MonitorEntry {
     /// Updates the history and the readings after an input. Returns whether the readings changed.
     fn record(&mut self, result: Option<&CheckResult>, now: Time) -> bool {
         let readings = self.state.readings(now);
@@ -101,7 +101,7 @@ impl Watched {
 pub(crate) struct Owner {
     context: EngineContext,
     /// Boxed, because up to half of a hash table is empty.
-    monitors: HashMap<MonitorId, Box<Watched>>,
+    monitors: HashMap<MonitorId, Box<MonitorEntry>>,
     timers: BinaryHeap<Reverse<(Time, MonitorId)>>,
     effects: Vec<Effect>,
     /// Pending check requests, each with whether it may use its monitor's own budget.
@@ -110,7 +110,7 @@ pub(crate) struct Owner {
     /// Monitors whose readings are newer than those in the cache.
     new_readings: Vec<(ProjectId, MonitorId)>,
     page_updates: PageUpdates,
-    asked_again: HashSet<AgentId>,
+    summary_requested: HashSet<AgentId>,
     quarantined: Vec<Region>,
     reroutes: Reroutes,
     dependents: Dependents,
@@ -121,7 +121,7 @@ pub(crate) struct Owner {
     new_reasons: Vec<MonitorId>,
     /// When the watermark was last stored. Zero after a start or a clock step, to store it
     /// immediately: results from both sides of a clock step must not be replayed together.
-    marked_at: Time,
+    watermark_stored_at: Time,
     started: Time,
     steps: ClockSteps,
 }
@@ -141,14 +141,14 @@ impl Owner {
             summaries: Vec::new(),
             new_readings: Vec::new(),
             page_updates: PageUpdates::default(),
-            asked_again: HashSet::new(),
+            summary_requested: HashSet::new(),
             quarantined: Vec::new(),
             reroutes: Reroutes::default(),
             rechecks: Rechecks::default(),
             unpublished: Vec::new(),
             new_reasons: Vec::new(),
             started,
-            marked_at: Time::EPOCH,
+            watermark_stored_at: Time::EPOCH,
         }
     }
 
@@ -161,8 +161,8 @@ impl Owner {
         // A new monitor has no past in the uptime log, however long it took to reach its owner.
         let is_new = (self.started..=now).contains(&monitor.created_at);
         let recorded_since = if is_new { monitor.created_at } else { now };
-        let watched = Watched {
-            settled: settled(&state),
+        let watched = MonitorEntry {
+            applied_until: settled(&state),
             summary: state.status_summary(),
             readings: Readings::default(),
             history: RecentHistory::new(monitor.spec.interval, recorded_since),
@@ -186,13 +186,13 @@ impl Owner {
         mut mailbox: mpsc::Receiver<ShardMessage>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
-        let mut batch = Vec::with_capacity(GROUP_MAX);
+        let mut batch = Vec::with_capacity(BATCH_MAX);
         loop {
             let sleep = self.sleep();
             tokio::select! {
                 biased;
-                taken = mailbox.recv_many(&mut batch, GROUP_MAX) => if taken == 0 {
-                    return self.mark(true).await;
+                taken = mailbox.recv_many(&mut batch, BATCH_MAX) => if taken == 0 {
+                    return self.store_watermark(true).await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
                 () = self.dependents.ready(self.context.clock.monotonic()) => {}
@@ -227,7 +227,7 @@ impl Owner {
                     append_or_take(&mut results, more);
                     done.push(ack);
                 }
-                other => self.take(other, now, &mut out),
+                other => self.handle_message(other, now, &mut out),
             }
         }
         let ticket = self.store(&results).await?;
@@ -252,17 +252,17 @@ impl Owner {
         for project in self.page_updates.due(self.context.clock.monotonic()) {
             out.changed(project);
         }
-        self.ask();
+        self.request_checks();
         self.commit(&mut out, ticket).await?;
         for ack in done {
             let _ = ack.send(());
         }
-        self.hand_over(out);
+        self.publish(out);
         if !results.is_empty() {
             self.context.metrics.committed(timer.elapsed());
             self.count(&results);
         }
-        self.mark(false).await
+        self.store_watermark(false).await
     }
 
     /// The current time. Shifts all timestamps if the wall clock was changed since the last call.
@@ -272,11 +272,11 @@ impl Owner {
             return now;
         };
         tracing::warn!(by_millis, "system clock changed");
-        self.marked_at = Time::EPOCH;
+        self.watermark_stored_at = Time::EPOCH;
         self.started = self.started.moved(by_millis);
         self.timers.clear();
         for (&id, watched) in &mut self.monitors {
-            watched.settled = watched.settled.moved(by_millis);
+            watched.applied_until = watched.applied_until.moved(by_millis);
             let verified = Verified::of(&watched.state);
             watched.state.clock_set(by_millis);
             if Verified::of(&watched.state) != verified {
@@ -414,7 +414,7 @@ impl Owner {
     }
 
     /// Sends the pending `CheckNow` requests. They notify nobody, so they can precede the commit.
-    fn ask(&mut self) {
+    fn request_checks(&mut self) {
         let now = self.context.clock.monotonic();
         for (monitor, check, is_spread) in self.checks.drain(..) {
             if let Some(watched) = self.monitors.get_mut(&monitor) {
@@ -451,13 +451,13 @@ impl Owner {
     }
 
     /// Step 4: publishes the effects of a committed batch.
-    fn hand_over(&mut self, out: PendingCommit) {
+    fn publish(&mut self, out: PendingCommit) {
         let changed_monitors = out.changed_monitors();
         let summaries = self.summaries.drain(..);
         let changed = self.new_reasons.drain(..);
         let incidents = changed.filter_map(|id| self.monitors.get(&id)?.state.incident());
         self.new_readings.sort_unstable();
-        out.hand_over(&self.context, || {
+        out.publish(&self.context, || {
             // One lock for each project in the batch.
             for batch in self.new_readings.chunk_by(|a, b| a.0 == b.0) {
                 let readings = |&(_, id): &(ProjectId, MonitorId)| {
@@ -482,13 +482,13 @@ impl Owner {
     }
 
     /// Stores the watermark of applied results when it is due, or immediately with `force`.
-    async fn mark(&mut self, force: bool) -> anyhow::Result<()> {
+    async fn store_watermark(&mut self, force: bool) -> anyhow::Result<()> {
         let now = self.context.clock.now();
-        if !force && now.since(self.marked_at) < MARK_EVERY {
+        if !force && now.since(self.watermark_stored_at) < WATERMARK_INTERVAL {
             return Ok(());
         }
         if let Some(no) = self.context.applied.to_store() {
-            self.marked_at = now;
+            self.watermark_stored_at = now;
             self.context
                 .stores
                 .state

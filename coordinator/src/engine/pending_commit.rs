@@ -95,7 +95,7 @@ impl PendingCommit {
         self.dependencies.prepare(context, &mut incident, now);
         let project = incident.project();
         let routing = self.routing(context, project);
-        let mut next = || context.rows.next();
+        let mut next = || context.outbox_ids.next();
         let rows = plan(&mut incident, notify, &routing, now, &mut next);
         log_transition(&incident, &rows);
         let event = Body::of_transition(&incident, &routing.public_url);
@@ -115,7 +115,7 @@ impl PendingCommit {
     ) -> Vec<ChannelId> {
         let id = monitor.id;
         let routing = self.routing(context, monitor.project);
-        let mut next = || context.rows.next();
+        let mut next = || context.outbox_ids.next();
         let notify = warnings::direct_channels(warning, &monitor.spec, &routing);
         let rows = warnings::plan(warning, &notify, &routing, &mut next);
         tracing::info!(
@@ -150,7 +150,7 @@ impl PendingCommit {
             monitor,
             incident,
             by,
-            what: kind,
+            kind,
             reply,
         } = action;
         let action_name = kind.as_str();
@@ -161,7 +161,7 @@ impl PendingCommit {
                 return;
             }
             Some((open, name)) if open.id == incident => decide(by.name.clone(), kind, self)
-                .map_err(|refusal| refused(monitor, &name, &refusal)),
+                .map_err(|refusal| rejection_error(monitor, &name, &refusal)),
             // The incident ended while the action was queued, and another may have opened.
             Some(_) | None => Err(not_open(monitor)),
         };
@@ -208,7 +208,7 @@ impl PendingCommit {
         routing: &Routing,
         now: Time,
     ) -> &Incident {
-        let mut next = || context.rows.next();
+        let mut next = || context.outbox_ids.next();
         let rows = silenced::decide(row, &mut incident, notify, routing, now, &mut next);
         rows.first().into_iter().for_each(log_step);
         self.rows.extend(rows);
@@ -227,7 +227,7 @@ impl PendingCommit {
     ) -> Option<&Incident> {
         let mut incident = open?.clone();
         self.dependencies.prepare(context, &mut incident, now);
-        let mut next = || context.rows.next();
+        let mut next = || context.outbox_ids.next();
         let rows = reroute(&mut incident, notify, routing, now, &mut next);
         if rows.is_empty() {
             return None;
@@ -330,7 +330,7 @@ impl PendingCommit {
 
     /// Publishes the committed effects. `show` updates the status caches after the incidents are
     /// visible, so that no reader sees a down status without its incident.
-    pub(crate) fn hand_over(mut self, context: &EngineContext, show: impl FnOnce()) {
+    pub(crate) fn publish(mut self, context: &EngineContext, show: impl FnOnce()) {
         for row in &self.rows {
             let owner = context.projects.owner(&Key::Channel(row.channel));
             self.changed.insert(owner.id);
@@ -371,7 +371,7 @@ impl PendingCommit {
     }
 }
 
-fn refused(monitor: MonitorId, name: &Name, refusal: &Refusal) -> CommandError {
+fn rejection_error(monitor: MonitorId, name: &Name, refusal: &Refusal) -> CommandError {
     let watched = match refusal {
         Refusal::NotOpen => return not_open(monitor),
         Refusal::StillDown { .. } => "monitor",

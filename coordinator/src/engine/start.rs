@@ -19,14 +19,14 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::accounts::SharedAccounts;
-use super::applied::Applied;
+use super::applied::AppliedWatermark;
 use super::command::owner_of;
-use super::context::{EngineContext, Notifier, RowIds};
+use super::context::{EngineContext, Notifier, OutboxIds};
 use super::dependencies::Ancestors;
 use super::dispatch::Dispatch;
 use super::events::Events;
 use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments, stored_quarantines};
-use super::handle::{Answers, Handle};
+use super::handle::{Handle, PendingChecks};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
 use super::janitor;
 use super::mailings::SharedMailings;
@@ -38,7 +38,7 @@ use crate::metrics::Metrics;
 use crate::store::{State, Stores};
 
 /// One commit creates fewer than `2^n` outbox entries.
-const ROWS_OF_A_COMMIT: u32 = 16;
+const OUTBOX_ID_BITS_PER_COMMIT: u32 = 16;
 /// The number of result batches per read during replay.
 const REPLAY_STEP: usize = 256;
 
@@ -95,7 +95,7 @@ pub(crate) async fn start_from(
         agent.lost_at = agent.lost_at.map(|at| at.min(now));
     }
     let uptime = SharedUptime::load(&options.stores, &state, now).await?;
-    let context = environment(&options, constants, &mut state, uptime, now);
+    let context = build_context(&options, constants, &mut state, uptime, now);
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
@@ -167,12 +167,12 @@ pub(crate) async fn start_from(
         owners: senders,
         heartbeats,
         fleet: fleet_sender,
-        answers: Answers::default(),
+        pending_checks: PendingChecks::default(),
         tasks: tasks.clone(),
     })
 }
 
-fn environment(
+fn build_context(
     options: &Options,
     constants: Constants,
     state: &mut State,
@@ -181,7 +181,7 @@ fn environment(
 ) -> EngineContext {
     let newest_row = state.rows.keys().max().copied().unwrap_or_default();
     // Finished entries are no longer in the state, but the commit number bounds their IDs.
-    let newest_row = newest_row.max(state.commit.0 << ROWS_OF_A_COMMIT);
+    let newest_row = newest_row.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
     let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
     EngineContext {
         stores: options.stores.clone(),
@@ -190,8 +190,8 @@ fn environment(
         constants: Arc::new(constants),
         dispatch: Arc::new(Dispatch::new(budgets)),
         metrics: Arc::clone(&options.metrics),
-        applied: Applied::new(state.applied),
-        rows: Arc::new(RowIds::above(newest_row)),
+        applied: AppliedWatermark::new(state.applied),
+        outbox_ids: Arc::new(OutboxIds::above(newest_row)),
         notifier: Arc::clone(&options.notifier),
         projects: Projects::load(state, &options.public_url, now),
         accounts: SharedAccounts::new(state.accounts.clone()),
@@ -224,7 +224,7 @@ fn assign(
     }
     // The spans and revisions are already stored.
     let assigned = assignments.reassign_all(monitors, now);
-    (assignments, assigned.moved)
+    (assignments, assigned.status_changes)
 }
 
 fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<ShardMessage>]> {
@@ -282,7 +282,8 @@ async fn start_heartbeats(
         in_flight: Default::default(),
         intake: options.intake.clone(),
     };
-    let mut owner = heartbeats::Owner::new(context.clone(), &heartbeats, downtimes, options.bodies_max);
+    let mut owner =
+        heartbeats::Owner::new(context.clone(), &heartbeats, downtimes, options.bodies_max);
     let now = context.clock.now();
     for project in context.projects.all() {
         for heartbeat in project.directory.read().heartbeats() {
@@ -292,7 +293,7 @@ async fn start_heartbeats(
         }
     }
     owner.rebuild_scheduled(&StoredOutbox::new(state), now);
-    owner.begin(state.pinged, state.alive).await?;
+    owner.recover(state.pinged, state.alive).await?;
     tasks.spawn(
         "heartbeat owner",
         Policy::Critical,

@@ -33,8 +33,8 @@ use crate::token;
 
 const MILLI: Duration = Duration::from_millis(1);
 /// The step by which simulated time advances.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIME_STEP: Duration = Duration::from_millis(100);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(in crate::engine) const fn secs(n: u64) -> Duration {
     Duration::from_secs(n)
@@ -88,13 +88,13 @@ impl Clock for TestClock {
 
 /// Records outbox entries instead of sending them.
 #[derive(Default)]
-pub(in crate::engine) struct Calls {
+pub(in crate::engine) struct RecordingNotifier {
     rows: Mutex<Vec<Row>>,
     changed_holds: Mutex<Vec<IncidentId>>,
 }
 
 #[async_trait]
-impl Notifier for Calls {
+impl Notifier for RecordingNotifier {
     fn added(&self, rows: Vec<Row>) {
         self.rows.lock().unwrap().extend(rows);
     }
@@ -112,8 +112,8 @@ impl Notifier for Calls {
 
 /// When the state store crashes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(in crate::engine) enum Ends {
-    Not = 0,
+pub(in crate::engine) enum CrashPoint {
+    Never = 0,
     /// At the next commit of an incident, before it is written.
     BeforeCommit = 1,
     /// At the next commit of an incident, immediately after it is written.
@@ -122,17 +122,17 @@ pub(in crate::engine) enum Ends {
 }
 
 /// A state store that can simulate a crash, after which all commits fail.
-pub(in crate::engine) struct Mortal {
+pub(in crate::engine) struct CrashableStore {
     inner: Arc<dyn StateStore>,
-    ends: AtomicU8,
+    crash_at: AtomicU8,
     clock: Arc<TestClock>,
     commit_takes: AtomicU64,
     commits: AtomicU64,
 }
 
-impl Mortal {
-    pub(in crate::engine) fn ends(&self, when: Ends) {
-        self.ends.store(when as u8, Ordering::SeqCst);
+impl CrashableStore {
+    pub(in crate::engine) fn crash_at(&self, when: CrashPoint) {
+        self.crash_at.store(when as u8, Ordering::SeqCst);
     }
 
     /// Sets the simulated duration of each further commit.
@@ -145,8 +145,8 @@ impl Mortal {
         self.commits.load(Ordering::SeqCst)
     }
 
-    fn is(&self, when: Ends) -> bool {
-        self.ends.load(Ordering::SeqCst) == when as u8
+    fn is(&self, when: CrashPoint) -> bool {
+        self.crash_at.load(Ordering::SeqCst) == when as u8
     }
 
     fn killed() -> StoreError {
@@ -155,7 +155,7 @@ impl Mortal {
 }
 
 #[async_trait]
-impl StateStore for Mortal {
+impl StateStore for CrashableStore {
     async fn load(&self) -> Result<State, StoreError> {
         self.inner.load().await
     }
@@ -166,19 +166,19 @@ impl StateStore for Mortal {
 
     async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError> {
         let has_incident = changes.iter().any(|c| matches!(c, Change::PutIncident(_)));
-        if self.is(Ends::Now) {
+        if self.is(CrashPoint::Now) {
             return Err(Self::killed());
         }
-        if has_incident && self.is(Ends::BeforeCommit) {
-            self.ends(Ends::Now);
+        if has_incident && self.is(CrashPoint::BeforeCommit) {
+            self.crash_at(CrashPoint::Now);
             return Err(Self::killed());
         }
         let done = self.inner.commit(changes).await;
         self.commits.fetch_add(1, Ordering::SeqCst);
         self.clock
             .advance(secs(self.commit_takes.load(Ordering::SeqCst)));
-        if has_incident && self.is(Ends::AfterCommit) {
-            self.ends(Ends::Now);
+        if has_incident && self.is(CrashPoint::AfterCommit) {
+            self.crash_at(CrashPoint::Now);
             return Err(Self::killed());
         }
         done
@@ -201,13 +201,13 @@ impl StateStore for Mortal {
     }
 }
 
-pub(in crate::engine) struct Scene {
+pub(in crate::engine) struct Fixture {
     pub(in crate::engine) engine: Handle,
     pub(in crate::engine) clock: Arc<TestClock>,
     /// Survives restarts.
     pub(in crate::engine) stores: Stores,
-    pub(in crate::engine) state: Arc<Mortal>,
-    told: Arc<Calls>,
+    pub(in crate::engine) state: Arc<CrashableStore>,
+    notifications: Arc<RecordingNotifier>,
     bodies_max: u64,
     tasks: Supervisor,
 }
@@ -220,7 +220,7 @@ async fn on_disk(data: &DataDir) -> Stores {
     opened.unwrap().stores
 }
 
-impl Scene {
+impl Fixture {
     pub(in crate::engine) async fn start() -> Self {
         Self::start_with(memory::stores(EPOCH), BODIES_TOTAL_MAX).await
     }
@@ -231,7 +231,7 @@ impl Scene {
     }
 
     /// Starts with this limit on the total size of ping bodies.
-    pub(in crate::engine) async fn start_with_room(bodies_max: u64) -> Self {
+    pub(in crate::engine) async fn start_with_body_limit(bodies_max: u64) -> Self {
         Self::start_with(memory::stores(EPOCH), bodies_max).await
     }
 
@@ -242,13 +242,13 @@ impl Scene {
 
     async fn on(
         stores: Stores,
-        (clock, notifier, bodies_max): (Arc<TestClock>, Arc<Calls>, u64),
+        (clock, notifier, bodies_max): (Arc<TestClock>, Arc<RecordingNotifier>, u64),
         intake: IntakeStatus,
     ) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
-        let state = Arc::new(Mortal {
+        let state = Arc::new(CrashableStore {
             inner: Arc::clone(&stores.state),
-            ends: AtomicU8::new(Ends::Not as u8),
+            crash_at: AtomicU8::new(CrashPoint::Never as u8),
             clock: Arc::clone(&clock),
             commit_takes: AtomicU64::new(0),
             commits: AtomicU64::new(0),
@@ -270,7 +270,7 @@ impl Scene {
             clock,
             stores,
             state,
-            told: notifier,
+            notifications: notifier,
             bodies_max,
             tasks,
         };
@@ -279,37 +279,37 @@ impl Scene {
     }
 
     /// Stops gracefully, and starts again after `down`.
-    pub(in crate::engine) async fn again(self, down: Duration) -> Self {
-        self.again_with(down, IntakeStatus::default()).await
+    pub(in crate::engine) async fn restart(self, down: Duration) -> Self {
+        self.restart_with(down, IntakeStatus::default()).await
     }
 
     /// Like `restart`, but with the ping intake still closed.
-    pub(in crate::engine) async fn again_closed(self, down: Duration) -> Self {
-        self.again_with(down, IntakeStatus::closed()).await
+    pub(in crate::engine) async fn restart_closed(self, down: Duration) -> Self {
+        self.restart_with(down, IntakeStatus::closed()).await
     }
 
-    async fn again_with(self, down: Duration, intake: IntakeStatus) -> Self {
-        let (stores, persistent) = (self.stores.clone(), self.lasting());
+    async fn restart_with(self, down: Duration, intake: IntakeStatus) -> Self {
+        let (stores, persistent) = (self.stores.clone(), self.persistent_parts());
         self.stop().await;
         persistent.0.advance(down);
         Self::on(stores, persistent, intake).await
     }
 
     /// Crashes the engine unless it has already crashed, and starts again after `down`.
-    pub(in crate::engine) async fn killed(self, down: Duration) -> Self {
-        self.state.ends(Ends::Now);
-        self.tasks.shut_down(PATIENCE).await;
+    pub(in crate::engine) async fn crash_and_restart(self, down: Duration) -> Self {
+        self.state.crash_at(CrashPoint::Now);
+        self.tasks.shut_down(SHUTDOWN_TIMEOUT).await;
         self.clock.advance(down);
-        let persistent = self.lasting();
+        let persistent = self.persistent_parts();
         Self::on(self.stores, persistent, IntakeStatus::default()).await
     }
 
     /// Crashes the engine, and immediately restarts it from the on-disk stores.
-    pub(in crate::engine) async fn killed_on(self, data: &DataDir) -> Self {
-        self.state.ends(Ends::Now);
-        self.tasks.shut_down(PATIENCE).await;
+    pub(in crate::engine) async fn crash_and_restart_on(self, data: &DataDir) -> Self {
+        self.state.crash_at(CrashPoint::Now);
+        self.tasks.shut_down(SHUTDOWN_TIMEOUT).await;
         self.stores.close().await.unwrap();
-        let persistent = self.lasting();
+        let persistent = self.persistent_parts();
         Self::on(on_disk(data).await, persistent, IntakeStatus::default()).await
     }
 
@@ -326,21 +326,28 @@ impl Scene {
         let read = backup::read(&file, &Plain).unwrap();
         let epoch = Epoch::from_bytes([2; 16]);
         read.restore(&data, &[], epoch).unwrap();
-        self.state.ends(Ends::Now);
-        self.tasks.shut_down(PATIENCE).await;
+        self.state.crash_at(CrashPoint::Now);
+        self.tasks.shut_down(SHUTDOWN_TIMEOUT).await;
         self.stores.close().await.unwrap();
         self.clock.advance(down);
-        let persistent = self.lasting();
+        let persistent = self.persistent_parts();
         let data = DataDir::open(&data).unwrap();
         Self::on(on_disk(&data).await, persistent, IntakeStatus::default()).await
     }
 
-    fn lasting(&self) -> (Arc<TestClock>, Arc<Calls>, u64) {
-        (self.clock.clone(), self.told.clone(), self.bodies_max)
+    fn persistent_parts(&self) -> (Arc<TestClock>, Arc<RecordingNotifier>, u64) {
+        (
+            self.clock.clone(),
+            self.notifications.clone(),
+            self.bodies_max,
+        )
     }
 
     pub(in crate::engine) async fn stop(self) {
-        assert!(self.tasks.shut_down(PATIENCE).await, "everything ends");
+        assert!(
+            self.tasks.shut_down(SHUTDOWN_TIMEOUT).await,
+            "everything ends"
+        );
         assert!(!self.tasks.has_failed());
     }
 
@@ -362,7 +369,7 @@ impl Scene {
     }
 
     /// Advances one millisecond past a deadline, and then until it fires.
-    pub(in crate::engine) async fn run_out(&self) {
+    pub(in crate::engine) async fn fire_deadline(&self) {
         self.pass(MILLI).await;
         self.pass(FIRES_AFTER + MILLI).await;
     }
@@ -371,7 +378,7 @@ impl Scene {
     pub(in crate::engine) async fn pass(&self, span: Duration) {
         let mut left = span;
         while !left.is_zero() {
-            let step = left.min(LOOK_EVERY);
+            let step = left.min(TIME_STEP);
             left -= step;
             self.clock.advance(step);
             self.settle().await;
@@ -436,18 +443,18 @@ impl Scene {
     }
 
     /// The event types of the recorded outbox entries, in order.
-    pub(in crate::engine) fn told(&self) -> Vec<String> {
-        let notifier = self.told.rows.lock().unwrap();
+    pub(in crate::engine) fn notifications(&self) -> Vec<String> {
+        let notifier = self.notifications.rows.lock().unwrap();
         notifier.iter().map(|row| row.event.clone()).collect()
     }
 
     pub(in crate::engine) fn rows(&self) -> Vec<Row> {
-        self.told.rows.lock().unwrap().clone()
+        self.notifications.rows.lock().unwrap().clone()
     }
 
     /// The incidents whose holds have changed since the last call.
     pub(in crate::engine) fn take_changed_holds(&self) -> Vec<IncidentId> {
-        std::mem::take(&mut self.told.changed_holds.lock().unwrap())
+        std::mem::take(&mut self.notifications.changed_holds.lock().unwrap())
     }
 
     /// The only incident, open or closed.

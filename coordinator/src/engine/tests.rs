@@ -14,7 +14,7 @@ use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::messages::CheckNow;
 use vigilmon_common::time::Time;
 
-use super::testkit::{Scene, by, secs};
+use super::testkit::{Fixture, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
 
 mod accounts;
@@ -55,7 +55,7 @@ impl Agent {
 
 /// An engine with one monitor and an agent in each region.
 struct World {
-    scene: Scene,
+    scene: Fixture,
     agents: Vec<Agent>,
     monitor: MonitorId,
     meaning: Meaning,
@@ -63,7 +63,7 @@ struct World {
 
 impl World {
     async fn start(draft: MonitorDraft) -> Self {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&scene, region, 1).await);
@@ -90,7 +90,7 @@ impl World {
 
     /// The coordinator and all agents start again: nobody remembers what was seen.
     async fn restart(self) -> Self {
-        let scene = self.scene.again(secs(5)).await;
+        let scene = self.scene.restart(secs(5)).await;
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&scene, region, 1).await);
@@ -146,7 +146,7 @@ impl World {
     }
 }
 
-async fn connect(scene: &Scene, region: &str, number: u8) -> Agent {
+async fn connect(scene: &Fixture, region: &str, number: u8) -> Agent {
     let region = Region::parse(region).unwrap();
     let made = scene
         .engine
@@ -168,7 +168,7 @@ async fn connect(scene: &Scene, region: &str, number: u8) -> Agent {
 }
 
 #[tokio::test]
-async fn with_one_region_always_down_a_lost_answer_after_a_restart_pages_nobody() {
+async fn with_one_region_always_down_a_lost_response_after_a_restart_does_not_alert() {
     let draft = MonitorDraft {
         regional_after: Some(Duration::ZERO),
         ..MonitorDraft::default()
@@ -197,7 +197,7 @@ async fn with_one_region_always_down_a_lost_answer_after_a_restart_pages_nobody(
 }
 
 #[tokio::test]
-async fn a_clock_set_back_hides_no_outage_and_one_set_forward_makes_none_longer() {
+async fn clock_steps_neither_hide_nor_lengthen_an_outage() {
     let world = World::start(MonitorDraft::default()).await;
     world.pass_seeing(secs(60), &[UP, UP, UP]).await;
     world.scene.clock.step(600_000);
@@ -218,7 +218,7 @@ async fn a_clock_set_back_hides_no_outage_and_one_set_forward_makes_none_longer(
 }
 
 #[tokio::test]
-async fn a_monitor_that_wants_many_failures_gets_its_second_look_at_once() {
+async fn a_high_failure_threshold_still_gets_immediate_confirmation_checks() {
     let draft = MonitorDraft {
         failures: Some(12),
         ..MonitorDraft::default()
@@ -237,7 +237,7 @@ async fn a_monitor_that_wants_many_failures_gets_its_second_look_at_once() {
 }
 
 #[tokio::test]
-async fn a_restart_changes_neither_a_status_nor_since_when_it_holds() {
+async fn a_restart_preserves_a_status_and_its_start_time() {
     let world = World::start(MonitorDraft::default()).await;
     world.pass_seeing(secs(60), &[UP, UP, UP]).await;
     let before = world.status().await;

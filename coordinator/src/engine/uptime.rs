@@ -22,7 +22,7 @@ use super::context::EngineContext;
 use crate::store::{State, StoreError, Stores};
 
 /// How often to check whether the agents have reconnected.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the store to write the last marks.
 const FINAL_MARK_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -67,7 +67,7 @@ impl SharedUptime {
 pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
     let mut previous = context.clock.now();
     let marking = async {
-        agents_are_back(&context).await;
+        wait_for_agents(&context).await;
         loop {
             let marked = mark(&context).await?;
             if previous.since(marked) > CLOCK_JUMP {
@@ -82,14 +82,14 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
         () = stop.cancelled() => {}
     }
     // After a store failure or a lost lease, this fails and the outcome is that of a crash.
-    let _ = tokio::time::timeout(FINAL_MARK_TIMEOUT, close_unjudged(&context)).await;
+    let _ = tokio::time::timeout(FINAL_MARK_TIMEOUT, close_unevaluated(&context)).await;
     Ok(())
 }
 
 /// Stores the end of every unevaluated period that is over. The next start would extend such a
 /// period to the restart, and discard the uptime and downtime since the last mark.
-pub(super) async fn close_unjudged(context: &EngineContext) -> Result<(), StoreError> {
-    let all = judged(context);
+pub(super) async fn close_unevaluated(context: &EngineContext) -> Result<(), StoreError> {
+    let all = evaluability(context);
     let marks = context.uptime.read().closing_marks(&all);
     if marks.is_empty() {
         return Ok(());
@@ -113,7 +113,7 @@ async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
 }
 
 /// Waits up to `WARM_UP` for the agents that were connected when the coordinator stopped.
-async fn agents_are_back(context: &EngineContext) {
+async fn wait_for_agents(context: &EngineContext) {
     let began = context.clock.monotonic();
     let awaited: HashSet<AgentId> = {
         let directory = context.projects.default_project().directory.read();
@@ -128,14 +128,14 @@ async fn agents_are_back(context: &EngineContext) {
         awaited.all(|agent| agent.session.is_some() || agent.record.revoked_at.is_some())
     };
     while !is_back() && context.clock.monotonic().saturating_sub(began) < WARM_UP {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Marks the current minute, first in the store and then in memory. Returns the marked time.
 pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     let now = context.clock.now();
-    let all = judged(context);
+    let all = evaluability(context);
     let marks = context.uptime.read().marks(&all, now);
     context.stores.history.mark(&marks).await?;
     context.uptime.write().marked(&marks, &all, now);
@@ -144,7 +144,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
 }
 
 /// Whether each monitor and heartbeat can currently be evaluated.
-fn judged(context: &EngineContext) -> HashMap<MonitorId, Judged> {
+fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Judged> {
     let mut all = HashMap::new();
     for project in context.projects.all() {
         let monitors = project.statuses.read();

@@ -22,7 +22,7 @@ use http::{HeaderValue, StatusCode, Uri, Version};
 use subtle::ConstantTimeEq;
 use vigilmon_common::cluster::Identity;
 
-use crate::http::{KnownHost, PingBodySize, named_host};
+use crate::http::{KnownHost, PingBodySize, request_host};
 use crate::secret::SecretKey;
 
 const FORWARDED: &str = "vigilmon-forwarded";
@@ -68,7 +68,7 @@ impl Proof {
         };
         let mut value = HeaderValue::try_from(text).expect("all its parts are ASCII");
         value.set_sensitive(true);
-        let host = named_host(request).filter(|host| !host.contains('@'));
+        let host = request_host(request).filter(|host| !host.contains('@'));
         let host = host.and_then(|host| host.parse::<Authority>().ok());
         let headers = request.headers_mut();
         headers.insert(FORWARDED, value);
@@ -113,22 +113,26 @@ impl Proof {
     }
 }
 
-pub(super) fn probe_answer(me: Option<&Identity>, leads: bool) -> Response {
+pub(super) fn probe_response(me: Option<&Identity>, leads: bool) -> Response {
     let status = if leads {
         StatusCode::OK
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    (status, [(COORDINATOR, me.map(mark).unwrap_or_default())]).into_response()
+    (
+        status,
+        [(COORDINATOR, me.map(encode_identity).unwrap_or_default())],
+    )
+        .into_response()
 }
 
 /// Whether the probed coordinator is the leader. `None` if a different one responded.
 pub(super) fn leads<B>(response: &http::Response<B>, probed: &Identity) -> Option<bool> {
     let identity = response.headers().get(COORDINATOR)?;
-    (*identity == mark(probed)).then(|| response.status().is_success())
+    (*identity == encode_identity(probed)).then(|| response.status().is_success())
 }
 
-fn mark(Identity { name, address }: &Identity) -> String {
+fn encode_identity(Identity { name, address }: &Identity) -> String {
     BASE64_STANDARD.encode(format!("{name} {address}"))
 }
 
@@ -143,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn only_holders_of_the_key_are_believed() {
+    fn a_forwarded_header_requires_the_secret_key() {
         let mut request = Request::new(Body::empty());
         assert_eq!(proof(1).open(&mut request), Ok(None));
         proof(2).wrap(&mut request, Kind::Grpc);
@@ -151,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_says_of_itself_is_replaced() {
+    fn a_client_supplied_forwarded_header_is_replaced() {
         let request = Request::get("/a?b").header(HOST, "example.org:8440");
         let mut request = request
             .header(FORWARDED, "x http 10.0.0.1 true 0")

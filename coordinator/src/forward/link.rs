@@ -36,8 +36,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEPALIVE: Duration = Duration::from_secs(5);
 /// The number of in-flight requests per connection at which another one is opened. Each gRPC call
 /// gets its own, so that one agent's unread results cannot exhaust a shared flow control window.
-const HTTP_SHARE: usize = 64;
-const GRPC_SHARE: usize = 1;
+const HTTP_IN_FLIGHT_MAX: usize = 64;
+const GRPC_IN_FLIGHT_MAX: usize = 1;
 /// Maximum connections per pool. At the limit, the least busy one is shared.
 const CONNECTIONS_MAX: usize = 256;
 /// The flow control window of one response. The connection window covers all 256 streams, so that a
@@ -75,7 +75,7 @@ impl Peers {
     pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<()> {
         let cut = CancellationToken::new();
         let _close = cut.drop_guard_ref();
-        in_time(async {
+        with_probe_timeout(async {
             self.leads(&*self.connect(to, &cut).await?, to)
                 .await
                 .map(drop)
@@ -104,7 +104,7 @@ impl Peers {
         let cut = cut.child_token();
         let connection = Connection {
             sender,
-            cut: cut.clone(),
+            abort: cut.clone(),
         };
         self.tasks
             .spawn("link to a coordinator", Policy::BestEffort, async move {
@@ -122,11 +122,14 @@ impl Peers {
         let mut probe = Request::default();
         self.proof.wrap(&mut probe, Kind::Probe);
         let response = connection.sender.clone().send_request(probe).await?;
-        envelope::leads(&response, peer).context("a different coordinator responded at this address")
+        envelope::leads(&response, peer)
+            .context("a different coordinator responded at this address")
     }
 }
 
-async fn in_time<T>(probe: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+async fn with_probe_timeout<T>(
+    probe: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
     timeout(PROBE_TIMEOUT, Box::pin(probe))
         .await
         .ok()
@@ -136,12 +139,12 @@ async fn in_time<T>(probe: impl Future<Output = anyhow::Result<T>>) -> anyhow::R
 /// Each in-flight request holds a reference, so the reference count measures the load.
 struct Connection {
     sender: SendRequest<Body>,
-    cut: CancellationToken,
+    abort: CancellationToken,
 }
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.cut.cancel();
+        self.abort.cancel();
     }
 }
 
@@ -153,7 +156,7 @@ struct Pool {
 }
 
 impl Pool {
-    fn with_room(&self, max_in_flight: usize) -> Option<Arc<Connection>> {
+    fn least_busy(&self, max_in_flight: usize) -> Option<Arc<Connection>> {
         let mut all = self.lock();
         all.retain(|one| !one.sender.is_closed());
         let idlest = all.iter().min_by_key(|one| Arc::strong_count(one))?;
@@ -174,7 +177,7 @@ pub(crate) struct Link {
     peers: Peers,
     http: Pool,
     grpc: Pool,
-    cut: CancellationToken,
+    abort: CancellationToken,
 }
 
 impl Link {
@@ -184,22 +187,22 @@ impl Link {
             peers,
             http: Pool::default(),
             grpc: Pool::default(),
-            cut: CancellationToken::new(),
+            abort: CancellationToken::new(),
         }
     }
 
     /// Aborts all in-flight requests, which a dead peer would leave hanging.
-    pub(crate) fn cut(&self) {
-        self.cut.cancel();
+    pub(crate) fn abort(&self) {
+        self.abort.cancel();
     }
 
     /// Closes only the connections whose peer no longer responds as the leader.
-    pub(crate) async fn cut_stale(&self) {
+    pub(crate) async fn abort_stale(&self) {
         let mut connections = self.http.lock().clone();
         connections.extend(self.grpc.lock().iter().cloned());
         let checks = connections.iter().map(async |connection| {
-            if in_time(self.probe(connection)).await.is_err() {
-                connection.cut.cancel();
+            if with_probe_timeout(self.probe(connection)).await.is_err() {
+                connection.abort.cancel();
             }
         });
         join_all(checks).await;
@@ -207,7 +210,7 @@ impl Link {
 
     /// Succeeds if the peer responds as the leader.
     pub(crate) async fn check(&self) -> anyhow::Result<()> {
-        in_time(async { self.probe(&*self.connection(Kind::Probe).await?).await }).await
+        with_probe_timeout(async { self.probe(&*self.connection(Kind::Probe).await?).await }).await
     }
 
     /// Forwards a request. The error contains the request if none of it was sent, for example
@@ -219,7 +222,7 @@ impl Link {
         until: Instant,
     ) -> Result<Response, Option<Box<Request>>> {
         let connection = self
-            .cut
+            .abort
             .run_until_cancelled(timeout_at(until, self.connection(kind)));
         let Some(Ok(Ok(connection))) = connection.await else {
             return Err(Some(Box::new(request)));
@@ -229,7 +232,7 @@ impl Link {
         let mut response = response.map_err(|mut error| error.take_message().map(Box::new))?;
         *response.version_mut() = http::Version::default();
         Ok(response.map(|body| {
-            Body::new(Answer {
+            Body::new(ForwardedBody {
                 body,
                 kind,
                 _connection: connection,
@@ -239,18 +242,18 @@ impl Link {
 
     async fn connection(&self, kind: Kind) -> anyhow::Result<Arc<Connection>> {
         let (pool, max_in_flight) = match kind {
-            Kind::Grpc => (&self.grpc, GRPC_SHARE),
-            Kind::Http(_) | Kind::Probe => (&self.http, HTTP_SHARE),
+            Kind::Grpc => (&self.grpc, GRPC_IN_FLIGHT_MAX),
+            Kind::Http(_) | Kind::Probe => (&self.http, HTTP_IN_FLIGHT_MAX),
         };
-        if let Some(open) = pool.with_room(max_in_flight) {
+        if let Some(open) = pool.least_busy(max_in_flight) {
             return Ok(open);
         }
         let _one = pool.connecting.lock().await;
-        if let Some(opened_meanwhile) = pool.with_room(max_in_flight) {
+        if let Some(opened_meanwhile) = pool.least_busy(max_in_flight) {
             return Ok(opened_meanwhile);
         }
-        let new = in_time(self.peers.connect(&self.leader, &self.cut)).await?;
-        in_time(self.probe(&new)).await?;
+        let new = with_probe_timeout(self.peers.connect(&self.leader, &self.abort)).await?;
+        with_probe_timeout(self.probe(&new)).await?;
         pool.lock().push(Arc::clone(&new));
         Ok(new)
     }
@@ -276,13 +279,13 @@ pub(super) async fn buffered(response: Response) -> Option<Response> {
 
 /// The body of the leader's response. A broken gRPC stream ends with `UNAVAILABLE`, which clients
 /// retry.
-struct Answer {
+struct ForwardedBody {
     body: Incoming,
     kind: Kind,
     _connection: Arc<Connection>,
 }
 
-impl hyper::body::Body for Answer {
+impl hyper::body::Body for ForwardedBody {
     type Data = Bytes;
     type Error = hyper::Error;
 

@@ -24,8 +24,8 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::by_timers;
 
 use crate::http::{
-    Admission, BufferedPing, Client, GivesWay, Handler, Hosts, KnownHost, Routes, alive,
-    forwarded_hosts, named_host, readiness_page,
+    Admission, BufferedPing, Client, CloseWhenBusy, Handler, Hosts, KnownHost, Routes, alive,
+    forwarded_hosts, readiness_page, request_host,
 };
 use crate::metrics::HttpMetrics;
 use crate::rest;
@@ -53,7 +53,7 @@ pub(crate) enum Role {
     Standby(Arc<Link>),
     /// Neither the leader nor connected to one.
     Waiting {
-        why: String,
+        reason: String,
         since: Time,
     },
 }
@@ -92,7 +92,7 @@ impl Dispatcher {
     ) -> Self {
         let reason = "the coordinator is starting".to_owned();
         Self(Arc::new(Inner {
-            role: watch::Sender::new(Role::Waiting { why: reason, since: now }),
+            role: watch::Sender::new(Role::Waiting { reason, since: now }),
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
             hosts,
@@ -122,12 +122,12 @@ impl Dispatcher {
     /// Makes requests wait. Returns whether the reason changed.
     pub(crate) fn set_waiting(&self, reason: &str, now: Time) -> bool {
         let since = match self.role() {
-            Role::Waiting { why: former, .. } if former == reason => return false,
+            Role::Waiting { reason: former, .. } if former == reason => return false,
             Role::Waiting { since, .. } => since,
             Role::Leader(_) | Role::Standby(_) => now,
         };
         self.set_role(Role::Waiting {
-            why: reason.to_owned(),
+            reason: reason.to_owned(),
             since,
         });
         true
@@ -151,13 +151,13 @@ impl Dispatcher {
             )
                 .into_response(),
             (Ok(Some(Kind::Probe)), role) => {
-                envelope::probe_answer(self.0.identity.get(), matches!(role, Role::Leader(_)))
+                envelope::probe_response(self.0.identity.get(), matches!(role, Role::Leader(_)))
             }
             (Ok(None), _) if health::matches(&request) => {
                 health::respond(self.0.role.subscribe(), request).await
             }
             (Ok(kind), Role::Leader(services)) => {
-                services.answer(request, kind.unwrap_or(Kind::Grpc)).await
+                services.handle(request, kind.unwrap_or(Kind::Grpc)).await
             }
             (Ok(Some(kind)), _) => self.unavailable(kind),
             (Ok(None), _) => {
@@ -165,7 +165,7 @@ impl Dispatcher {
                     return self.unavailable(Kind::Grpc);
                 };
                 let response = self
-                    .ask_leader(request, Kind::Grpc, by_timers() + WAIT_MAX)
+                    .send_to_leader(request, Kind::Grpc, by_timers() + WAIT_MAX)
                     .await;
                 response.unwrap_or_else(|| self.unavailable(Kind::Grpc))
             }
@@ -193,7 +193,7 @@ impl Dispatcher {
     fn health(&self, path: &str) -> Option<Response> {
         let missing = match (path, self.role()) {
             ("/health/live", _) => return Some(alive().into_response()),
-            ("/health/ready", Role::Waiting { why: reason, since }) => {
+            ("/health/ready", Role::Waiting { reason, since }) => {
                 // Without the database there can be no leader, so any other reason is only a symptom.
                 let reason = self.0.database_error.borrow().clone().unwrap_or(reason);
                 vec![format!("since {}: {reason}", since.to_rfc3339())]
@@ -205,14 +205,14 @@ impl Dispatcher {
     }
 
     async fn forward_http(self, mut request: Request, client: Client) -> Response {
-        let host = named_host(&request).unwrap_or_default();
+        let host = request_host(&request).unwrap_or_default();
         let is_known = self.0.hosts.allow(host);
         let path = self.0.base.inside(request.uri().path());
         // An unknown host may be a custom domain, which serves only its status page. Only the
         // leader knows the custom domains.
         let may_be_custom_domain = forwarded_hosts(request.headers())
             .chain([host])
-            .any(|host| !self.0.hosts.allow(host) && is_name(host));
+            .any(|host| !self.0.hosts.allow(host) && is_hostname(host));
         if path == "/health/ready" && may_be_custom_domain {
             if matches!(self.role(), Role::Waiting { .. }) {
                 return readiness_page(&["a leader".to_owned()]);
@@ -235,20 +235,20 @@ impl Dispatcher {
         let Ok(_permit) = self.0.waiting.try_acquire() else {
             return unavailable();
         };
-        if client.pings() {
+        if client.is_ping() {
             let ping = BufferedPing::read(request, &client).await;
             return self.forward_ping(&ping, client.address, until).await;
         }
-        let response = self.ask_leader(request, kind, until).await;
+        let response = self.send_to_leader(request, kind, until).await;
         let mut response = response.unwrap_or_else(unavailable);
-        response.extensions_mut().insert(GivesWay);
+        response.extensions_mut().insert(CloseWhenBusy);
         response
     }
 
     async fn forward_ping(&self, ping: &BufferedPing, from: IpAddr, until: Instant) -> Response {
         loop {
             let response = self
-                .ask_leader(ping.request(), Kind::Http(from), until)
+                .send_to_leader(ping.request(), Kind::Http(from), until)
                 .await;
             match response.filter(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE) {
                 Some(response) => {
@@ -264,7 +264,7 @@ impl Dispatcher {
     }
 
     /// Sends a request to the leader at most once, waiting for one until the deadline.
-    async fn ask_leader(
+    async fn send_to_leader(
         &self,
         mut request: Request,
         kind: Kind,
@@ -274,7 +274,7 @@ impl Dispatcher {
         while by_timers() < until {
             let role = roles.borrow_and_update().clone();
             match role {
-                Role::Leader(services) => return Some(services.answer(request, kind).await),
+                Role::Leader(services) => return Some(services.handle(request, kind).await),
                 Role::Standby(link) => match link.send(request, kind, until).await {
                     Ok(response) => return Some(response),
                     Err(unsent) => {
@@ -314,7 +314,7 @@ impl Handler for Dispatcher {
 }
 
 impl Services {
-    async fn answer(&self, request: Request, kind: Kind) -> Response {
+    async fn handle(&self, request: Request, kind: Kind) -> Response {
         match kind {
             Kind::Http(from) => {
                 if !self.http.is_ping(&request) {
@@ -328,7 +328,7 @@ impl Services {
 }
 
 /// Whether a `Host` header contains a hostname rather than an IP address.
-fn is_name(host: &str) -> bool {
+fn is_hostname(host: &str) -> bool {
     !host.starts_with('[') && host.contains(char::is_alphabetic)
 }
 

@@ -46,7 +46,7 @@ async fn grpc_health_follows_the_role_without_waiting_for_a_leader() {
     let request = HealthCheckRequest::default;
     let mut changes = client.watch(request()).await.unwrap().into_inner();
     let waiting = |why: &str| Role::Waiting {
-        why: why.to_owned(),
+        reason: why.to_owned(),
         since: NOW,
     };
     for (role, expected) in [

@@ -45,16 +45,16 @@ struct Service {
     access: AgentAccess,
     tasks: Supervisor,
     fences: Mutex<Fences>,
-    live: Mutex<HashMap<SessionId, Live>>,
+    live: Mutex<HashMap<SessionId, LiveSession>>,
 }
 
 /// The parts of a live session that a backfill needs.
 #[derive(Clone)]
-struct Live {
+struct LiveSession {
     agent: AgentId,
     token: TokenId,
     /// Requests the session's result validator.
-    judge: mpsc::Sender<oneshot::Sender<Judge>>,
+    validator_requests: mpsc::Sender<oneshot::Sender<Judge>>,
 }
 
 impl AgentSessions {
@@ -97,7 +97,7 @@ impl Service {
         self.fences.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn live(&self) -> MutexGuard<'_, HashMap<SessionId, Live>> {
+    fn live(&self) -> MutexGuard<'_, HashMap<SessionId, LiveSession>> {
         self.live.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -139,7 +139,7 @@ impl AgentService for AgentSessions {
 }
 
 /// Reads the first message of a stream, with a timeout.
-async fn first<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Status> {
+async fn first_message<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Status> {
     match tokio::time::timeout(FIRST_MESSAGE_WAIT, inbound.message()).await {
         Ok(Ok(Some(message))) => Ok(message),
         Ok(Ok(None)) => Err(Status::cancelled(
@@ -153,7 +153,7 @@ async fn first<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Statu
     }
 }
 
-fn refused(rejection: &Refusal) -> Status {
+fn rejection_status(rejection: &Refusal) -> Status {
     match rejection {
         Refusal::WrongRegion { .. } | Refusal::WrongName { .. } => {
             error::denied(rejection.to_string(), "")

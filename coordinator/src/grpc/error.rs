@@ -59,10 +59,10 @@ impl From<ApiError> for Status {
             ApiError::Unauthenticated(text) => return Self::unauthenticated(*text),
             ApiError::Unimplemented(text) => return Self::unimplemented(*text),
             ApiError::Exhausted(text) => return Self::resource_exhausted(text),
-            ApiError::Unavailable(text) => return Self::unavailable(cut(text, MESSAGE_MAX)),
-            ApiError::Internal(text) => return Self::internal(cut(text, MESSAGE_MAX)),
+            ApiError::Unavailable(text) => return Self::unavailable(truncate(text, MESSAGE_MAX)),
+            ApiError::Internal(text) => return Self::internal(truncate(text, MESSAGE_MAX)),
         };
-        Self::with_error_details(code, cut(&error.to_string(), MESSAGE_MAX), details)
+        Self::with_error_details(code, truncate(&error.to_string(), MESSAGE_MAX), details)
     }
 }
 
@@ -83,11 +83,11 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
         // The CLI prints the remedy on its own line.
         let remedy = (!problem.remedy.is_empty()).then(|| LocalizedMessage {
             locale: "en".to_owned(),
-            message: cut(&problem.remedy, FIELD_TEXT_MAX),
+            message: truncate(&problem.remedy, FIELD_TEXT_MAX),
         });
         FieldViolation {
-            field: cut(&problem.field, FIELD_TEXT_MAX),
-            description: cut(&text, FIELD_TEXT_MAX),
+            field: truncate(&problem.field, FIELD_TEXT_MAX),
+            description: truncate(&text, FIELD_TEXT_MAX),
             reason: String::new(),
             localized_message: remedy,
         }
@@ -103,16 +103,16 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
 fn info(reason: &str, metadata: &[(&str, &str)]) -> ErrorDetails {
     let metadata = metadata.iter().filter(|(_, value)| !value.is_empty());
     let metadata: HashMap<_, _> = metadata
-        .map(|(key, value)| ((*key).to_owned(), cut(value, FIELD_TEXT_MAX)))
+        .map(|(key, value)| ((*key).to_owned(), truncate(value, FIELD_TEXT_MAX)))
         .collect();
     ErrorDetails::with_error_info(reason, DOMAIN, metadata)
 }
 
 fn resource(object: Object, reference: &str) -> ErrorDetails {
-    ErrorDetails::with_resource_info(object.as_str(), cut(reference, FIELD_TEXT_MAX), "", "")
+    ErrorDetails::with_resource_info(object.as_str(), truncate(reference, FIELD_TEXT_MAX), "", "")
 }
 
-fn cut(text: &str, max: usize) -> String {
+fn truncate(text: &str, max: usize) -> String {
     if text.len() <= max {
         return text.to_owned();
     }

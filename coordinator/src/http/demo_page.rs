@@ -34,10 +34,10 @@ const PINGS_MAX: usize = 24;
 /// Maximum number of concurrently open demo pages.
 pub const PAGES_MAX: usize = 32;
 /// The minimum time between updates, and the refresh interval while nothing changes.
-const QUIET: Duration = Duration::from_millis(200);
-const BEAT: Duration = Duration::from_secs(1);
+const DEBOUNCE: Duration = Duration::from_millis(200);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// CSRF protection: another origin needs a CORS preflight to send this header, which fails.
-const DEED_HEADER: &str = "x-vigilmon-demo";
+const CSRF_HEADER: &str = "x-vigilmon-demo";
 
 #[derive(Clone)]
 pub(crate) struct DemoPage {
@@ -47,7 +47,7 @@ pub(crate) struct DemoPage {
     pub(crate) inbox: Inbox,
     pub(crate) status_page: Arc<OnceLock<StatusPageId>>,
     /// One permit per open event stream.
-    pub(crate) places: Arc<Semaphore>,
+    pub(crate) stream_permits: Arc<Semaphore>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn router(demo: DemoPage) -> Router {
         .route("/demo/state", get(state))
         .route("/demo/events", get(events))
         .route("/demo/break", post(break_site))
-        .route("/demo/mend", post(mend_site))
+        .route("/demo/mend", post(restore_site))
         .with_state(demo)
 }
 
@@ -93,29 +93,29 @@ async fn script() -> impl IntoResponse {
 
 /// The region to break or restore, or all regions if absent.
 #[derive(Deserialize)]
-struct Whom {
+struct RegionQuery {
     region: Option<Region>,
 }
 
 async fn break_site(
     State(demo): State<DemoPage>,
-    Query(query): Query<Whom>,
+    Query(query): Query<RegionQuery>,
     headers: HeaderMap,
 ) -> Response {
-    deed(&headers, || demo.site.break_for(query.region))
+    with_csrf_check(&headers, || demo.site.break_for(query.region))
 }
 
-async fn mend_site(
+async fn restore_site(
     State(demo): State<DemoPage>,
-    Query(query): Query<Whom>,
+    Query(query): Query<RegionQuery>,
     headers: HeaderMap,
 ) -> Response {
-    deed(&headers, || demo.site.mend_for(query.region.as_ref()))
+    with_csrf_check(&headers, || demo.site.mend_for(query.region.as_ref()))
 }
 
-fn deed(headers: &HeaderMap, what: impl FnOnce()) -> Response {
-    if !headers.contains_key(DEED_HEADER) {
-        let text = format!("missing required header `{DEED_HEADER}: 1`\n");
+fn with_csrf_check(headers: &HeaderMap, what: impl FnOnce()) -> Response {
+    if !headers.contains_key(CSRF_HEADER) {
+        let text = format!("missing required header `{CSRF_HEADER}: 1`\n");
         return (StatusCode::FORBIDDEN, text).into_response();
     }
     what();
@@ -123,7 +123,7 @@ fn deed(headers: &HeaderMap, what: impl FnOnce()) -> Response {
 }
 
 #[derive(Serialize)]
-struct Shown {
+struct DemoState {
     broken: bool,
     /// The display names of the regions for which the site fails.
     broken_in: Vec<String>,
@@ -132,10 +132,10 @@ struct Shown {
     site: String,
     /// Relative to the demo page.
     status_page: Option<String>,
-    monitors: Vec<MonitorShown>,
-    heartbeats: Vec<HeartbeatShown>,
-    incidents: Vec<IncidentShown>,
-    inbox: Vec<MessageShown>,
+    monitors: Vec<DemoMonitor>,
+    heartbeats: Vec<DemoHeartbeat>,
+    incidents: Vec<DemoIncident>,
+    inbox: Vec<DemoMessage>,
 }
 
 #[derive(Serialize)]
@@ -145,18 +145,18 @@ struct OneRegion {
 }
 
 #[derive(Serialize)]
-struct MonitorShown {
+struct DemoMonitor {
     name: String,
     target: String,
     status: &'static str,
     since: Time,
     reason: String,
     required: u8,
-    regions: Vec<RegionShown>,
+    regions: Vec<DemoRegion>,
 }
 
 #[derive(Serialize)]
-struct RegionShown {
+struct DemoRegion {
     region: String,
     name: String,
     vote: &'static str,
@@ -165,7 +165,7 @@ struct RegionShown {
 }
 
 #[derive(Serialize)]
-struct HeartbeatShown {
+struct DemoHeartbeat {
     name: String,
     schedule: String,
     status: &'static str,
@@ -173,18 +173,18 @@ struct HeartbeatShown {
     last_ping_at: Option<Time>,
     due_at: Option<Time>,
     /// The latest pings, newest first.
-    pings: Vec<PingShown>,
+    pings: Vec<DemoPing>,
 }
 
 #[derive(Serialize)]
-struct PingShown {
+struct DemoPing {
     at: Time,
     signal: String,
     bad: bool,
 }
 
 #[derive(Serialize)]
-struct IncidentShown {
+struct DemoIncident {
     id: String,
     what: String,
     scope: String,
@@ -197,7 +197,7 @@ struct IncidentShown {
 }
 
 #[derive(Serialize)]
-struct MessageShown {
+struct DemoMessage {
     at: Time,
     subject: String,
     text: String,
@@ -216,35 +216,35 @@ async fn state(State(demo): State<DemoPage>) -> Response {
 }
 
 async fn events(State(demo): State<DemoPage>) -> Response {
-    let Ok(permit) = Arc::clone(&demo.places).try_acquire_owned() else {
+    let Ok(permit) = Arc::clone(&demo.stream_permits).try_acquire_owned() else {
         let text = "too many demo pages are open\n";
         return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
     };
-    let open = Open {
+    let open = EventStream {
         changes: demo.access.changes(),
         demo,
         first: true,
-        _place: permit,
+        _permit: permit,
     };
     let events = Sse::new(futures_util::stream::unfold(open, next));
     (UNBUFFERED, events.keep_alive(KeepAlive::default())).into_response()
 }
 
 /// The state of one page's event stream.
-struct Open {
+struct EventStream {
     demo: DemoPage,
     changes: watch::Receiver<u64>,
     first: bool,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
-async fn next(mut page: Open) -> Option<(Result<Event, Infallible>, Open)> {
+async fn next(mut page: EventStream) -> Option<(Result<Event, Infallible>, EventStream)> {
     let stop = page.demo.stop.clone();
     let shown = stop.run_until_cancelled_owned(async move {
         if !std::mem::take(&mut page.first) {
             // Update on a change, or periodically to keep the displayed ages current.
-            let _ = tokio::time::timeout(BEAT, page.changes.changed()).await;
-            tokio::time::sleep(QUIET).await;
+            let _ = tokio::time::timeout(REFRESH_INTERVAL, page.changes.changed()).await;
+            tokio::time::sleep(DEBOUNCE).await;
             page.changes.mark_unchanged();
         }
         let shown = shown(&page.demo).await?;
@@ -255,13 +255,13 @@ async fn next(mut page: Open) -> Option<(Result<Event, Infallible>, Open)> {
 }
 
 /// `None` once the engine stops.
-async fn shown(demo: &DemoPage) -> Option<Shown> {
+async fn shown(demo: &DemoPage) -> Option<DemoState> {
     let access = &demo.access;
     let name = |region: &Region| access.region_name(region);
     let heartbeats = heartbeats(access).await?;
     let monitors = access.monitors().await.ok()?.into_iter();
     let monitors = monitors.filter(|(it, _)| !UNAFFECTED_MONITORS.contains(&it.spec.name.as_str()));
-    let monitors = monitors.map(|(monitor, view)| MonitorShown {
+    let monitors = monitors.map(|(monitor, view)| DemoMonitor {
         name: monitor.spec.name.as_str().to_owned(),
         target: monitor.spec.kind.target(),
         status: view.status.as_str(),
@@ -276,7 +276,7 @@ async fn shown(demo: &DemoPage) -> Option<Shown> {
         .status_page
         .get()
         .and_then(|id| access.status_page_name(*id));
-    Some(Shown {
+    Some(DemoState {
         broken: broken.everywhere,
         broken_in: broken.regions.iter().map(name).collect(),
         one_region: access.last_region().map(|region| OneRegion {
@@ -290,23 +290,23 @@ async fn shown(demo: &DemoPage) -> Option<Shown> {
         incidents: incidents
             .iter()
             .take(SHOWN_MAX)
-            .map(|i| incident_shown(i, &name))
+            .map(|i| demo_incident(i, &name))
             .collect(),
         inbox: messages(&demo.inbox),
     })
 }
 
 /// The first heartbeats by name, each with its last pings.
-async fn heartbeats(access: &DemoAccess) -> Option<Vec<HeartbeatShown>> {
+async fn heartbeats(access: &DemoAccess) -> Option<Vec<DemoHeartbeat>> {
     let mut shown = Vec::new();
     for (heartbeat, view) in access.heartbeats(HEARTBEATS_MAX).await.ok()? {
         let pings = access.pings(heartbeat.id, PINGS_MAX).await.ok()?;
-        let pings = pings.iter().map(|ping| PingShown {
+        let pings = pings.iter().map(|ping| DemoPing {
             at: ping.at,
             signal: ping.signal.to_string(),
             bad: ping.signal.is_failure(),
         });
-        shown.push(HeartbeatShown {
+        shown.push(DemoHeartbeat {
             name: heartbeat.spec.name.to_string(),
             schedule: heartbeat.spec.schedule.to_string(),
             status: view.status.as_str(),
@@ -319,8 +319,8 @@ async fn heartbeats(access: &DemoAccess) -> Option<Vec<HeartbeatShown>> {
     Some(shown)
 }
 
-fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<RegionShown> {
-    let shown = |region: &vigilmon_common::decide::RegionView| RegionShown {
+fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<DemoRegion> {
+    let shown = |region: &vigilmon_common::decide::RegionView| DemoRegion {
         region: region.region.as_str().to_owned(),
         name: name(&region.region),
         vote: match region.standing {
@@ -338,8 +338,8 @@ fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<RegionShown> {
     view.regions.iter().map(shown).collect()
 }
 
-fn incident_shown(incident: &Incident, name: &dyn Fn(&Region) -> String) -> IncidentShown {
-    IncidentShown {
+fn demo_incident(incident: &Incident, name: &dyn Fn(&Region) -> String) -> DemoIncident {
+    DemoIncident {
         id: incident.id.to_string(),
         what: match &incident.subject {
             Subject::Monitor(facts) => facts.name.clone(),
@@ -355,10 +355,10 @@ fn incident_shown(incident: &Incident, name: &dyn Fn(&Region) -> String) -> Inci
     }
 }
 
-fn messages(inbox: &Inbox) -> Vec<MessageShown> {
+fn messages(inbox: &Inbox) -> Vec<DemoMessage> {
     let newest = inbox.messages().into_iter().rev().take(SHOWN_MAX);
     newest
-        .map(|message| MessageShown {
+        .map(|message| DemoMessage {
             at: message.at,
             bad: message.event.ends_with("opened"),
             subject: message.subject,

@@ -44,7 +44,7 @@ impl Hosts {
     /// Whether a request's host is allowed, or was accepted by the standby that forwarded it.
     pub(crate) fn allow_request(&self, request: &Request) -> bool {
         request.extensions().get::<KnownHost>().is_some()
-            || named_host(request).is_some_and(|host| self.allow(host))
+            || request_host(request).is_some_and(|host| self.allow(host))
     }
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn host_of(header: &str) -> &str {
 }
 
 /// A request's host, with its port.
-pub(crate) fn named_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
+pub(crate) fn request_host<B>(request: &axum::http::Request<B>) -> Option<&str> {
     let header = request.headers().get(HOST).and_then(|h| h.to_str().ok());
     // HTTP/2 carries the host in the URI.
     header.or_else(|| request.uri().authority().map(|a| a.as_str()))

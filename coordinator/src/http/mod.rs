@@ -45,18 +45,18 @@ mod testkit;
 
 pub(crate) use forwarded_host::forwarded_hosts;
 pub use hosts::{Hosts, Peer};
-pub(crate) use hosts::{KnownHost, host_of, named_host};
+pub(crate) use hosts::{KnownHost, host_of, request_host};
 pub use ping::Pings;
 pub(crate) use ping::{BufferedPing, PingBodySize};
 pub use readiness::Readiness;
-pub(crate) use response::{GivesWay, UNBUFFERED, alive, entity_tag};
+pub(crate) use response::{CloseWhenBusy, UNBUFFERED, alive, entity_tag};
 pub(crate) use routes::{Client, Handler, Routes};
 pub(crate) use serve::Admission;
 pub use serve::{HttpServer, serve};
 pub use status::PublicPages;
 
 /// Timeout for page and health check requests.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum request body size, in bytes.
 const BODY_MAX: usize = 64 * 1024;
 
@@ -117,7 +117,7 @@ pub(crate) fn router_with_gateway(
         .with_state(health)
         .merge(guarded)
         .layer(axum::extract::DefaultBodyLimit::max(BODY_MAX))
-        .layer(middleware::from_fn(bound_time))
+        .layer(middleware::from_fn(enforce_timeout))
 }
 
 /// The router of the separate metrics listener. It requires no token, so it is for trusted
@@ -130,8 +130,8 @@ pub fn metrics_router(site: Site) -> Router {
         .with_state(Health::of(&site))
 }
 
-async fn bound_time(request: Request, next: Next) -> Response {
-    match tokio::time::timeout(PATIENCE, next.run(request)).await {
+async fn enforce_timeout(request: Request, next: Next) -> Response {
+    match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
         Err(_) => (StatusCode::GATEWAY_TIMEOUT, "request timed out\n").into_response(),
     }

@@ -41,11 +41,11 @@ mod buffered;
 mod call;
 
 pub(crate) use buffered::{BufferedPing, PingBodySize};
-use call::{Call, Ending, Whose, asks_to_create};
+use call::{HeartbeatRef, PingPath, Suffix, has_create_flag};
 
 /// The timeout for storing a ping or creating its heartbeat. The client then receives a 503.
-const STORED_WITHIN: Duration = Duration::from_secs(10);
-const AGAIN_AFTER: HeaderValue = HeaderValue::from_static("5");
+const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_AFTER_SECONDS: HeaderValue = HeaderValue::from_static("5");
 
 const METHODS: &str = "GET, HEAD, POST, PUT";
 const BAD_SIGNAL: &str =
@@ -64,7 +64,7 @@ struct Inner {
 }
 
 /// A ping with a valid URL and method, whose body has not been read yet.
-struct Begun {
+struct AcceptedPing {
     ping: InFlightPing,
     /// The signal in the path, if any.
     signal: Option<Signal>,
@@ -72,26 +72,26 @@ struct Begun {
     report: Report,
     method: Method,
     /// Whether this ping created its heartbeat.
-    made: bool,
+    created: bool,
 }
 
-struct Counted {
+struct StoredPing {
     /// Whether this ping created its heartbeat.
-    made: bool,
+    created: bool,
     /// Values that could not be interpreted. They are reported, but the ping still counts.
     unclear: Vec<Unclear>,
 }
 
 /// Why a ping was rejected.
-enum No {
+enum PingError {
     /// The URL matches no heartbeat.
     Unknown,
     /// The method is not allowed. Contains the allowed methods.
     Method(&'static str),
     /// Malformed, or not allowed.
-    Refused(StatusCode, Cow<'static, str>),
+    Rejected(StatusCode, Cow<'static, str>),
     /// The ping cannot be stored now, and the client should retry.
-    NotNow(Cow<'static, str>),
+    Unavailable(Cow<'static, str>),
 }
 
 impl Pings {
@@ -111,13 +111,13 @@ impl Pings {
         Arc::clone(self.0.access.http_metrics())
     }
 
-    pub(super) fn take(path: &str) -> bool {
-        Call::read(path).is_some()
+    pub(super) fn is_ping_path(path: &str) -> bool {
+        PingPath::parse(path).is_some()
     }
 
     /// Handles a request to a ping URL. `ended` resolves when the connection can deliver no more
     /// data.
-    pub(super) async fn answer<B>(
+    pub(super) async fn handle<B>(
         &self,
         request: Request<B>,
         from: IpAddr,
@@ -127,7 +127,7 @@ impl Pings {
         B: Body<Data = Bytes> + Unpin,
     {
         let (head, body) = request.into_parts();
-        let call = Call::read(head.uri.path());
+        let call = PingPath::parse(head.uri.path());
         let is_kuma = call.as_ref().is_some_and(|call| call.is_kuma);
         let done = match self.begin(&head, call).await {
             Ok(accepted) => {
@@ -135,64 +135,70 @@ impl Pings {
                 if let Some(PingBodySize(size)) = head.extensions.get() {
                     read.size = read.size.max(*size);
                 }
-                let is_complete = read.whole;
+                let is_complete = read.is_complete;
                 let stored = self.store(accepted, &head.headers, from, read).await;
                 (stored, is_complete)
             }
             // With `Expect`, reject before the body is sent. Otherwise drain it, so that the client
             // reads the error.
             Err(error) if head.headers.contains_key(EXPECT) => (Err(error), body.is_end_stream()),
-            Err(error) => (Err(error), body::let_go(body, ended).await),
+            Err(error) => (Err(error), body::drain(body, ended).await),
         };
         let (result, is_complete) = done;
         if let Err(error) = &result {
-            self.count(error);
+            self.count_error(error);
         }
         response(&head, result, is_complete, is_kuma)
     }
 
-    async fn begin(&self, head: &Parts, call: Option<Call<'_>>) -> Result<Begun, No> {
-        let call = call.ok_or(No::Unknown)?;
-        let method = method(&head.method).ok_or(No::Method(METHODS))?;
+    async fn begin(
+        &self,
+        head: &Parts,
+        call: Option<PingPath<'_>>,
+    ) -> Result<AcceptedPing, PingError> {
+        let call = call.ok_or(PingError::Unknown)?;
+        let method = method(&head.method).ok_or(PingError::Method(METHODS))?;
         let query = head.uri.query().unwrap_or_default();
-        let found = match &call.whose {
-            Whose::Token(token) => self
+        let found = match &call.heartbeat {
+            HeartbeatRef::Token(token) => self
                 .0
                 .access
                 .find_ping(token)
                 .ok_or(SlugRefusal::UnknownKey),
-            Whose::Slug { key, slug } => self.0.access.find_slug(key, slug),
-            Whose::Nobody => Err(SlugRefusal::UnknownKey),
+            HeartbeatRef::Slug { key, slug } => self.0.access.find_slug(key, slug),
+            HeartbeatRef::Invalid => Err(SlugRefusal::UnknownKey),
         };
         // Reveal nothing else to unauthorized callers.
         if found == Err(SlugRefusal::UnknownKey) {
-            return Err(No::Unknown);
+            return Err(PingError::Unknown);
         }
-        let signal = match call.ending {
-            Ending::Silent => None,
-            Ending::Says(signal) => Some(signal),
-            Ending::Malformed => return Err(malformed(BAD_SIGNAL)),
+        let signal = match call.suffix {
+            Suffix::Absent => None,
+            Suffix::Signal(signal) => Some(signal),
+            Suffix::Malformed => return Err(malformed(BAD_SIGNAL)),
         };
-        let (target, created) = match (found, &call.whose) {
+        let (target, created) = match (found, &call.heartbeat) {
             (Ok(target), _) => (target, false),
-            (Err(SlugRefusal::Unknown), Whose::Slug { key, slug }) if asks_to_create(query) => {
-                let created = timeout(STORED_WITHIN, self.make(key, slug)).await;
-                created.map_err(|_| No::NotNow(TOO_SLOW.into()))??
+            (Err(SlugRefusal::Unknown), HeartbeatRef::Slug { key, slug })
+                if has_create_flag(query) =>
+            {
+                let created = timeout(STORE_TIMEOUT, self.create_heartbeat(key, slug)).await;
+                created.map_err(|_| PingError::Unavailable(TOO_SLOW.into()))??
             }
             (Err(SlugRefusal::Unknown), _) => {
-                return Err(No::Refused(StatusCode::NOT_FOUND, NO_SLUG.into()));
+                return Err(PingError::Rejected(StatusCode::NOT_FOUND, NO_SLUG.into()));
             }
             (Err(rejection), _) => {
-                return Err(No::Refused(
+                return Err(PingError::Rejected(
                     StatusCode::CONFLICT,
                     rejection.to_string().into(),
                 ));
             }
         };
         if target.post_only && method != Method::Post {
-            return Err(No::Method("POST"));
+            return Err(PingError::Method("POST"));
         }
-        Ok(Begun {
+        Ok(AcceptedPing {
             ping: self.0.access.begin_ping(target.id),
             signal,
             report: match call.is_kuma {
@@ -200,12 +206,16 @@ impl Pings {
                 false => Report::of_query(query),
             },
             method,
-            made: created,
+            created,
         })
     }
 
     /// Creates the heartbeat for a slug. The flag is `false` if it was created concurrently.
-    async fn make(&self, key: &str, slug: &str) -> Result<(PingTarget, bool), No> {
+    async fn create_heartbeat(
+        &self,
+        key: &str,
+        slug: &str,
+    ) -> Result<(PingTarget, bool), PingError> {
         if !is_slug(slug) {
             return Err(malformed(BAD_SLUG));
         }
@@ -219,71 +229,75 @@ impl Pings {
             CommandError::Exists { .. } | CommandError::Invalid(_) => {
                 match self.0.access.find_slug(key, slug) {
                     Ok(target) => return Ok((target, false)),
-                    Err(_) => No::Refused(StatusCode::CONFLICT, text.into()),
+                    Err(_) => PingError::Rejected(StatusCode::CONFLICT, text.into()),
                 }
             }
             CommandError::Refused { hint, .. } => {
-                No::Refused(StatusCode::FORBIDDEN, format!("{text}; {hint}").into())
+                PingError::Rejected(StatusCode::FORBIDDEN, format!("{text}; {hint}").into())
             }
-            CommandError::Unavailable(_) => No::NotNow(text.into()),
-            _ => No::Refused(StatusCode::BAD_REQUEST, text.into()),
+            CommandError::Unavailable(_) => PingError::Unavailable(text.into()),
+            _ => PingError::Rejected(StatusCode::BAD_REQUEST, text.into()),
         })
     }
 
     async fn store(
         &self,
-        accepted: Begun,
+        accepted: AcceptedPing,
         headers: &HeaderMap,
         from: IpAddr,
-        read: body::Read,
-    ) -> Result<Counted, No> {
+        read: body::ReceivedBody,
+    ) -> Result<StoredPing, PingError> {
         let content_type = headers.get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
         let of_body = Report::of_body(content_type.unwrap_or_default(), &read.held);
-        let message = accepted.report.message.as_ref().or(of_body.message.as_ref());
+        let message = accepted
+            .report
+            .message
+            .as_ref()
+            .or(of_body.message.as_ref());
         let message = message.and_then(|text| failure_message(text));
-        let (signal, rid, unclear) = decide(accepted.signal, &accepted.report, of_body);
+        let (signal, rid, unclear) = merge_reports(accepted.signal, &accepted.report, of_body);
         let excerpt = || output_excerpt(&read.held);
         let message = signal
             .is_failure()
             .then(|| message.or_else(excerpt))
             .flatten();
-        let (body, body_size) = kept(accepted.report.message, &read);
+        let (body, body_size) = body_to_store(accepted.report.message, &read);
         let request = PingRequest {
             signal,
             rid,
             method: accepted.method,
             from: Some(from),
-            agent: agent(headers),
+            agent: user_agent(headers),
             body: Some(body).filter(|kept| !kept.is_empty()),
             body_size,
             message,
         };
         let stored = self.0.access.ping(accepted.ping, request);
-        match timeout(STORED_WITHIN, stored).await {
-            Ok(Ok(())) => Ok(Counted {
-                made: accepted.made,
+        match timeout(STORE_TIMEOUT, stored).await {
+            Ok(Ok(())) => Ok(StoredPing {
+                created: accepted.created,
                 unclear,
             }),
-            Ok(Err(PingRefusal::Gone)) => Err(No::Unknown),
-            Ok(Err(rejection)) => Err(No::NotNow(rejection.to_string().into())),
-            Err(_) => Err(No::NotNow(TOO_SLOW.into())),
+            Ok(Err(PingRefusal::Gone)) => Err(PingError::Unknown),
+            Ok(Err(rejection)) => Err(PingError::Unavailable(rejection.to_string().into())),
+            Err(_) => Err(PingError::Unavailable(TOO_SLOW.into())),
         }
     }
 
-    fn count(&self, error: &No) {
+    fn count_error(&self, error: &PingError) {
         let counters = self.0.access.counters();
         match error {
-            No::Unknown => counters.unknown.inc(),
-            No::Method(_) | No::Refused(..) => counters.refused.inc(),
-            No::NotNow(_) => counters.overloaded.inc(),
+            PingError::Unknown => counters.unknown.inc(),
+            PingError::Method(_) | PingError::Rejected(..) => counters.refused.inc(),
+            PingError::Unavailable(_) => counters.overloaded.inc(),
         };
     }
 }
 
 /// Determines the signal and run ID. The path overrides the query, which overrides the body. The
 /// default is success.
-fn decide(
+fn merge_reports(
     path: Option<Signal>,
     query: &Report,
     body: Report,
@@ -298,7 +312,7 @@ fn decide(
 }
 
 /// The body to store and its full size. The query's message becomes the first line.
-fn kept(message: Option<String>, read: &body::Read) -> (Bytes, u64) {
+fn body_to_store(message: Option<String>, read: &body::ReceivedBody) -> (Bytes, u64) {
     let mut body = message.unwrap_or_default().into_bytes();
     if !body.is_empty() && !read.held.is_empty() {
         body.push(b'\n');
@@ -314,8 +328,8 @@ fn kept(message: Option<String>, read: &body::Read) -> (Bytes, u64) {
     (stored_output(&body, size).into(), size)
 }
 
-fn malformed(text: &'static str) -> No {
-    No::Refused(StatusCode::BAD_REQUEST, text.into())
+fn malformed(text: &'static str) -> PingError {
+    PingError::Rejected(StatusCode::BAD_REQUEST, text.into())
 }
 
 fn method(of: &http::Method) -> Option<Method> {
@@ -323,7 +337,7 @@ fn method(of: &http::Method) -> Option<Method> {
 }
 
 /// The `User-Agent` header, truncated and without control characters.
-fn agent(headers: &HeaderMap) -> Box<str> {
+fn user_agent(headers: &HeaderMap) -> Box<str> {
     let Some(value) = headers.get(USER_AGENT) else {
         return Box::default();
     };
@@ -335,7 +349,7 @@ fn agent(headers: &HeaderMap) -> Box<str> {
 /// Builds the response. It closes an HTTP/1 connection whose request body was not fully read.
 fn response(
     head: &Parts,
-    result: Result<Counted, No>,
+    result: Result<StoredPing, PingError>,
     is_complete: bool,
     is_kuma: bool,
 ) -> Response<Full<Bytes>> {
@@ -344,21 +358,21 @@ fn response(
     let mut is_retryable = false;
     let (status, text) = match result {
         Ok(stored) => {
-            let (status, word) = match stored.made {
+            let (status, word) = match stored.created {
                 false => (StatusCode::OK, "OK"),
                 true => (StatusCode::CREATED, "Created"),
             };
             let more = stored.unclear.iter().map(|unclear| format!("; {unclear}"));
             (status, format!("{word}{}", more.collect::<String>()).into())
         }
-        Err(No::Unknown) => (StatusCode::NOT_FOUND, text(b"not found")),
-        Err(No::Method(methods)) => {
+        Err(PingError::Unknown) => (StatusCode::NOT_FOUND, text(b"not found")),
+        Err(PingError::Method(methods)) => {
             allow = Some(HeaderValue::from_static(methods));
             let text = format!("method not allowed; use {methods}");
             (StatusCode::METHOD_NOT_ALLOWED, text.into())
         }
-        Err(No::Refused(status, text)) => (status, text.into_owned().into()),
-        Err(No::NotNow(text)) => {
+        Err(PingError::Rejected(status, text)) => (status, text.into_owned().into()),
+        Err(PingError::Unavailable(text)) => {
             is_retryable = true;
             (StatusCode::SERVICE_UNAVAILABLE, text.into_owned().into())
         }
@@ -381,7 +395,7 @@ fn response(
         headers.insert(ALLOW, methods);
     }
     if is_retryable {
-        headers.insert(RETRY_AFTER, AGAIN_AFTER);
+        headers.insert(RETRY_AFTER, RETRY_AFTER_SECONDS);
     }
     if !is_complete && head.version < Version::HTTP_2 {
         headers.insert(CONNECTION, HeaderValue::from_static("close"));

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ready_is_when_nothing_is_missing() {
+    fn ready_only_when_all_conditions_are_met() {
         let readiness = Readiness::waiting_for(["grpc".to_owned(), "agents".to_owned()]);
         readiness.there("grpc");
         assert_eq!(readiness.missing(), ["agents"]);

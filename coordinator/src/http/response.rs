@@ -6,12 +6,13 @@ use axum::response::IntoResponse;
 use crate::token;
 
 /// Disables nginx's response buffering, which would delay streamed events.
-pub(crate) const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
+pub(crate) const UNBUFFERED: [(HeaderName, &str); 1] =
+    [(HeaderName::from_static("x-accel-buffering"), "no")];
 
 /// Marks a response that closes its connection if connection slots are scarce, to leave room for
 /// pings.
 #[derive(Clone, Copy)]
-pub(crate) struct GivesWay;
+pub(crate) struct CloseWhenBusy;
 
 /// An `ETag` derived from a hash of the text.
 pub(crate) fn entity_tag(text: &str) -> String {

@@ -13,7 +13,7 @@ use http::{StatusCode, Uri};
 use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
 
-pub(super) use super::GivesWay;
+use super::CloseWhenBusy;
 use super::serve::Ping;
 use super::{Hosts, Peer, Pings, PublicPages, status};
 
@@ -37,7 +37,7 @@ impl Client {
         }
     }
 
-    pub(crate) const fn pings(&self) -> bool {
+    pub(crate) const fn is_ping(&self) -> bool {
         self.ping.is_some()
     }
 
@@ -50,7 +50,6 @@ impl Client {
     }
 }
 
-/// See the module.
 pub(crate) struct Routes {
     pub(crate) pages: Router,
     /// Handles ping URLs, bypassing the middleware of `pages`.
@@ -63,7 +62,7 @@ pub(crate) struct Routes {
 
 impl Routes {
     pub(crate) fn is_ping(&self, request: &Request) -> bool {
-        Pings::take(self.base.inside(request.uri().path()))
+        Pings::is_ping_path(self.base.inside(request.uri().path()))
     }
 
     /// Adds the REST API. It has its own limits on time and size, so it bypasses those of the pages.
@@ -99,7 +98,7 @@ impl Handler for Routes {
         if let Some(domain) = pages.and_then(|pages| pages.custom_domain(&request)) {
             return Box::pin(async move {
                 let mut page = domain.respond(request, client.address).await;
-                page.extensions_mut().insert(GivesWay);
+                page.extensions_mut().insert(CloseWhenBusy);
                 page
             });
         }
@@ -107,23 +106,23 @@ impl Handler for Routes {
             *request.uri_mut() = uri;
         }
         if let Some(pings) = &self.pings
-            && Pings::take(request.uri().path())
+            && Pings::is_ping_path(request.uri().path())
         {
             let pings = pings.clone();
             return Box::pin(async move {
-                let response = pings.answer(request, client.address, client.ended()).await;
+                let response = pings.handle(request, client.address, client.ended()).await;
                 response.map(Body::new)
             });
         }
         request
             .extensions_mut()
             .insert(ConnectInfo(Peer(client.address)));
-        let is_public = request.uri().path().starts_with(status::BELOW);
+        let is_public = request.uri().path().starts_with(status::PATH_PREFIX);
         let page = self.pages.clone().oneshot(request);
         Box::pin(async move {
             let Ok(mut page) = page.await;
             if is_public {
-                page.extensions_mut().insert(GivesWay);
+                page.extensions_mut().insert(CloseWhenBusy);
             }
             page
         })

@@ -23,10 +23,11 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::descriptors::ConnectionBudget;
 
+use super::CloseWhenBusy;
 use super::ping::Pings;
-use super::routes::{Client, GivesWay, Handler, Routes};
+use super::routes::{Client, Handler, Routes};
 use crate::api::access::ping::IntakeStatus;
-use crate::listener::{ConnectionLimit, Evictable, Listener, Places, Usage};
+use crate::listener::{ConnectionLimit, ConnectionSlots, Evictable, Listener, Usage};
 use crate::metrics::HttpMetrics;
 
 mod activity;
@@ -40,20 +41,20 @@ pub(crate) use admission::Admission;
 use body_deadline::BodyDeadline;
 use linger::Lingering;
 pub(super) use ping_connection::Ping;
-use ping_connection::{PingConnection, UnderWay};
+use ping_connection::{ActivePings, PingConnection};
 
 /// The timeout for request headers, including the wait for the first or next request.
-const HEAD_WITHIN: Duration = Duration::from_secs(30);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The total time allowed for a request body. Pings have a shorter limit.
-const BODY_WITHIN: Duration = Duration::from_secs(30);
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest time without any I/O. Ping responses and event stream keepalives come sooner.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// The longest time without a new request or response progress. The connection then shuts down
 /// gracefully, which may take as long again.
-const QUIET_MAX: Duration = Duration::from_secs(180);
+const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(180);
 /// The interval and timeout of HTTP/2 keepalives.
-const ALIVE_EVERY: Duration = Duration::from_secs(20);
-const ALIVE_WITHIN: Duration = Duration::from_secs(10);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The size of HTTP/1 read and write buffers, which also limits request headers, and of an HTTP/2
 /// stream's send buffer.
 const BUFFER_MAX: usize = 64 << 10;
@@ -62,7 +63,7 @@ const STREAM_WINDOW: u32 = 64 << 10;
 const CONNECTION_WINDOW: u32 = 256 << 10;
 /// The HTTP/2 limits for concurrent requests per connection and for header bytes per request.
 const STREAMS_MAX: u32 = 64;
-const STREAM_HEAD_MAX: u32 = 16 << 10;
+const STREAM_HEADERS_MAX: u32 = 16 << 10;
 
 /// The handler and settings of an HTTP listener.
 pub struct HttpServer {
@@ -153,17 +154,17 @@ where
             usage: L::usage(&stream).unwrap_or_else(|| slot.usage()),
             handler: Arc::clone(&server.handler),
             admission: admission.clone(),
-            places: limit.places().clone(),
-            leave: Arc::default(),
+            slots: limit.slots().clone(),
+            shutdown: Arc::default(),
             base: server.base.clone(),
             peer: peer.ip().to_canonical(),
-            under_way: UnderWay::default(),
+            active_pings: ActivePings::default(),
             activity: Activity::new(),
             counters: Arc::clone(&server.counters),
         };
         let counters = Arc::clone(&server.counters);
         let stream = Evictable::new(stream, slot);
-        let serving = attend(Arc::clone(&builder), stream, connection, stop.clone());
+        let serving = serve_connection(Arc::clone(&builder), stream, connection, stop.clone());
         connections.spawn(async move {
             counters.connections.inc();
             let ended = tokio::select! {
@@ -171,7 +172,7 @@ where
                 never = linger::discard(to_discard) => match never {},
             };
             if let Err(error) = ended {
-                if is_late(&*error) {
+                if is_timeout(&*error) {
                     counters.late.inc();
                 }
                 tracing::debug!(%peer, error, "connection closed with an error");
@@ -186,7 +187,7 @@ where
 }
 
 /// Serves one connection until the client closes it, `stop` is canceled or it becomes inactive.
-async fn attend<S>(
+async fn serve_connection<S>(
     builder: Arc<Builder<TokioExecutor>>,
     stream: S,
     connection: Connection,
@@ -197,9 +198,9 @@ where
 {
     let activity = connection.activity.clone();
     let counters = Arc::clone(&connection.counters);
-    let shutdown = Arc::clone(&connection.leave);
+    let shutdown = Arc::clone(&connection.shutdown);
     let tracking = (activity.clone(), Arc::clone(&counters));
-    let stream = PingConnection::new(stream, connection.under_way.clone(), tracking);
+    let stream = PingConnection::new(stream, connection.active_pings.clone(), tracking);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), connection));
     tokio::select! {
         ended = connection.as_mut() => ended,
@@ -209,18 +210,18 @@ where
         }
         () = shutdown.notified() => {
             connection.as_mut().graceful_shutdown();
-            timeout(QUIET_MAX, connection).await?
+            timeout(INACTIVITY_TIMEOUT, connection).await?
         }
-        () = activity.quiet(QUIET_MAX) => {
+        () = activity.inactive_for(INACTIVITY_TIMEOUT) => {
             counters.quiet.inc();
             connection.as_mut().graceful_shutdown();
-            timeout(QUIET_MAX, connection).await?
+            timeout(INACTIVITY_TIMEOUT, connection).await?
         }
     }
 }
 
 /// Whether the request headers or a keepalive timed out.
-fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
+fn is_timeout(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let known = error.downcast_ref::<hyper::Error>();
     known.is_some_and(hyper::Error::is_timeout)
 }
@@ -229,13 +230,13 @@ fn is_late(error: &(dyn Error + Send + Sync + 'static)) -> bool {
 struct Connection {
     handler: Arc<dyn Handler>,
     admission: Admission,
-    places: Places,
+    slots: ConnectionSlots,
     usage: Usage,
     /// Requests a graceful shutdown of the connection.
-    leave: Arc<Notify>,
+    shutdown: Arc<Notify>,
     base: BasePath,
     peer: IpAddr,
-    under_way: UnderWay,
+    active_pings: ActivePings,
     /// Receives the bodies of API requests that were rejected early.
     unread: mpsc::Sender<Body>,
     activity: Activity,
@@ -248,11 +249,11 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
-        self.activity.step();
+        self.activity.touch();
         let in_flight = self.usage.begin_request();
         let (activity, version) = (self.activity.clone(), request.version());
         let path = self.base.inside(request.uri().path());
-        let is_ping = Pings::take(path);
+        let is_ping = Pings::is_ping_path(path);
         // A client that expects `100 Continue` reads an early response, and sends no body.
         let lingers = path.starts_with("/api/v1/")
             && version != Version::HTTP_2
@@ -270,9 +271,9 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
         });
         let client = Client {
             address: self.peer,
-            ping: is_ping.then(|| self.under_way.begin()),
+            ping: is_ping.then(|| self.active_pings.begin()),
         };
-        let shutdown = self.places.are_scarce().then(|| Arc::clone(&self.leave));
+        let shutdown = self.slots.are_scarce().then(|| Arc::clone(&self.shutdown));
         let handler = Arc::clone(&self.handler);
         let admission = (!is_ping).then(|| self.admission.clone());
         Box::pin(async move {
@@ -280,7 +281,7 @@ impl hyper::service::Service<Request<Incoming>> for Connection {
                 admission.wait().await;
             }
             let mut response = handler.answer(request, client).await;
-            match shutdown.filter(|_| response.extensions().get::<GivesWay>().is_some()) {
+            match shutdown.filter(|_| response.extensions().get::<CloseWhenBusy>().is_some()) {
                 Some(shutdown) if version == Version::HTTP_2 => shutdown.notify_one(),
                 Some(_) => {
                     let close = HeaderValue::from_static("close");
@@ -298,17 +299,17 @@ fn builder() -> Builder<TokioExecutor> {
     builder
         .http1()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_WITHIN)
+        .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(BUFFER_MAX);
     builder
         .http2()
         .timer(TokioTimer::new())
-        .keep_alive_interval(ALIVE_EVERY)
-        .keep_alive_timeout(ALIVE_WITHIN)
+        .keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_concurrent_streams(STREAMS_MAX)
-        .max_header_list_size(STREAM_HEAD_MAX)
+        .max_header_list_size(STREAM_HEADERS_MAX)
         .max_send_buf_size(BUFFER_MAX);
     builder
 }

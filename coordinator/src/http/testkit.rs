@@ -20,12 +20,12 @@ use crate::store::memory;
 use crate::token;
 
 /// Low, so that tests with many clients reach it.
-pub(in crate::http) const PLACES: usize = 16;
+pub(in crate::http) const CONNECTION_LIMIT: usize = 16;
 const PUBLIC_URL: &str = "http://127.0.0.1:8440";
 /// The timeout for every wait in a test.
-pub(in crate::http) const PATIENCE: Duration = Duration::from_secs(20);
+pub(in crate::http) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-pub(in crate::http) struct Scene {
+pub(in crate::http) struct Fixture {
     pub(in crate::http) engine: Handle,
     pub(in crate::http) clock: Arc<FastClock>,
     pub(in crate::http) key: SecretKey,
@@ -34,19 +34,19 @@ pub(in crate::http) struct Scene {
 }
 
 /// A heartbeat and the token of its ping URL.
-pub(in crate::http) struct Made {
+pub(in crate::http) struct TestHeartbeat {
     pub(in crate::http) id: MonitorId,
     pub(in crate::http) token: String,
 }
 
 #[derive(Debug)]
-pub(in crate::http) struct Answer {
+pub(in crate::http) struct TestResponse {
     pub(in crate::http) status: u16,
     head: String,
     pub(in crate::http) body: String,
 }
 
-impl Answer {
+impl TestResponse {
     /// Parses the last response received on a connection.
     pub(in crate::http) fn read(text: &str) -> Self {
         let text = text.rsplit_once("HTTP/1.").expect("an answer").1;
@@ -65,7 +65,7 @@ impl Answer {
     }
 }
 
-impl Scene {
+impl Fixture {
     pub(in crate::http) async fn start() -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
         let clock = FastClock::start();
@@ -99,7 +99,7 @@ impl Scene {
             base: Default::default(),
         };
         let server = HttpServer {
-            places: PLACES,
+            places: CONNECTION_LIMIT,
             ..HttpServer::of_routes(routes, 256)
         };
         let serve = serve(listener, server, tasks.stop_token());
@@ -114,11 +114,15 @@ impl Scene {
     }
 
     /// Creates a heartbeat with a one-hour interval.
-    pub(in crate::http) async fn heartbeat(&self, name: &str) -> Made {
+    pub(in crate::http) async fn heartbeat(&self, name: &str) -> TestHeartbeat {
         self.heartbeat_with(name, HeartbeatDraft::default()).await
     }
 
-    pub(in crate::http) async fn heartbeat_with(&self, name: &str, draft: HeartbeatDraft) -> Made {
+    pub(in crate::http) async fn heartbeat_with(
+        &self,
+        name: &str,
+        draft: HeartbeatDraft,
+    ) -> TestHeartbeat {
         let draft = HeartbeatDraft {
             name: Some(name.to_owned()),
             every: draft.every.or(Some(Duration::from_secs(3600))),
@@ -134,9 +138,9 @@ impl Scene {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         };
-        let published = tokio::time::timeout(PATIENCE, published).await;
+        let published = tokio::time::timeout(TEST_TIMEOUT, published).await;
         published.expect("the heartbeat gets a status");
-        Made { id, token: text }
+        TestHeartbeat { id, token: text }
     }
 
     pub(in crate::http) fn stored(&self, name: &str) -> Arc<Heartbeat> {
@@ -144,7 +148,7 @@ impl Scene {
     }
 
     /// Sends these bytes and reads until the other end closes.
-    pub(in crate::http) async fn send(&self, request: &[u8]) -> Answer {
+    pub(in crate::http) async fn send(&self, request: &[u8]) -> TestResponse {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let (mut reader, mut writer) = stream.split();
         let mut response = Vec::new();
@@ -152,19 +156,21 @@ impl Scene {
         let write = async { writer.write_all(request).await };
         let read = reader.read_to_end(&mut response);
         let both = async { tokio::join!(write, read) };
-        let (_, read) = tokio::time::timeout(PATIENCE, both).await.expect("in time");
+        let (_, read) = tokio::time::timeout(TEST_TIMEOUT, both)
+            .await
+            .expect("in time");
         read.expect("an answer");
-        Answer::read(&String::from_utf8(response).expect("text"))
+        TestResponse::read(&String::from_utf8(response).expect("text"))
     }
 
     /// Sends a GET request with this `Host` header.
-    pub(in crate::http) async fn get(&self, host: &str, path: &str) -> Answer {
+    pub(in crate::http) async fn get(&self, host: &str, path: &str) -> TestResponse {
         let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n");
         self.send(request.as_bytes()).await
     }
 
     /// Sends a request without a body.
-    pub(in crate::http) async fn ask(&self, method: &str, path: &str) -> Answer {
+    pub(in crate::http) async fn request(&self, method: &str, path: &str) -> TestResponse {
         let length = if method == "POST" || method == "PUT" {
             "content-length: 0\r\n"
         } else {
@@ -177,7 +183,12 @@ impl Scene {
     }
 
     /// Sends a body to the ping URL of a heartbeat.
-    pub(in crate::http) async fn post(&self, heartbeat: &Made, headers: &str, body: &[u8]) -> Answer {
+    pub(in crate::http) async fn post(
+        &self,
+        heartbeat: &TestHeartbeat,
+        headers: &str,
+        body: &[u8],
+    ) -> TestResponse {
         let path = format!("/ping/{}", heartbeat.token);
         let mut request =
             format!("POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{headers}\r\n")
@@ -194,6 +205,6 @@ impl Scene {
     }
 
     pub(in crate::http) async fn stop(self) {
-        assert!(self.tasks.shut_down(PATIENCE).await, "everything ends");
+        assert!(self.tasks.shut_down(TEST_TIMEOUT).await, "everything ends");
     }
 }

@@ -142,7 +142,7 @@ impl MailingSender {
 
 async fn close(session: &mut Option<Session<'_>>) {
     if let Some(session) = session.take() {
-        session.leave().await;
+        session.release().await;
     }
 }
 

@@ -11,14 +11,14 @@ pub struct HttpMetrics {
     pub without_leader: Counter,
     /// REST API requests that exceeded the rate limit.
     pub rate_limited: Counter,
-    sign_in_by_reason: Family<EndLabel, Counter>,
+    sign_in_by_reason: Family<ReasonLabel, Counter>,
     /// Passwords and codes that were not checked, because their address had too many failures.
     pub sign_in_throttled: Counter,
     /// Forms that were rejected because the queue for password hashing was full.
     pub sign_in_busy: Counter,
     /// Sign-up and password reset emails that exceeded the hourly total.
     pub sign_in_mail_limited: Counter,
-    page_password_by_reason: Family<EndLabel, Counter>,
+    page_password_by_reason: Family<ReasonLabel, Counter>,
     /// Status page passwords that were not checked, because their client had too many failures.
     pub page_password_throttled: Counter,
     /// Status page passwords that were not checked, because the hashing queue was full.
@@ -29,7 +29,7 @@ pub struct HttpMetrics {
     pub connections: Gauge,
     /// Times that the HTTP server reached its connection limit.
     pub full: Counter,
-    by_reason: Family<EndLabel, Counter>,
+    by_reason: Family<ReasonLabel, Counter>,
     /// Connections whose request headers timed out.
     pub late: Counter,
     /// Request bodies that timed out.
@@ -42,7 +42,7 @@ pub struct HttpMetrics {
     pub evicted: Counter,
     /// Times that the gRPC listener reached its connection limit.
     pub grpc_full: Counter,
-    grpc_by_reason: Family<EndLabel, Counter>,
+    grpc_by_reason: Family<ReasonLabel, Counter>,
     /// Idle connections that the gRPC listener closed at its connection limit.
     pub grpc_evicted: Counter,
     /// gRPC connections that were closed because they made no call in time.
@@ -51,26 +51,30 @@ pub struct HttpMetrics {
 
 /// The label of the counters that are split by reason.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
-struct EndLabel {
+struct ReasonLabel {
     reason: &'static str,
 }
 
 impl Default for HttpMetrics {
     fn default() -> Self {
-        let by_reason = Family::<EndLabel, Counter>::default();
-        let of = |reason| by_reason.get_or_create(&EndLabel { reason }).clone();
-        let grpc_by_reason = Family::<EndLabel, Counter>::default();
-        let grpc = |reason| grpc_by_reason.get_or_create(&EndLabel { reason }).clone();
-        let sign_in_by_reason = Family::<EndLabel, Counter>::default();
-        let sign_in = |reason| {
-            sign_in_by_reason
-                .get_or_create(&EndLabel { reason })
+        let by_reason = Family::<ReasonLabel, Counter>::default();
+        let of = |reason| by_reason.get_or_create(&ReasonLabel { reason }).clone();
+        let grpc_by_reason = Family::<ReasonLabel, Counter>::default();
+        let grpc = |reason| {
+            grpc_by_reason
+                .get_or_create(&ReasonLabel { reason })
                 .clone()
         };
-        let page_password_by_reason = Family::<EndLabel, Counter>::default();
+        let sign_in_by_reason = Family::<ReasonLabel, Counter>::default();
+        let sign_in = |reason| {
+            sign_in_by_reason
+                .get_or_create(&ReasonLabel { reason })
+                .clone()
+        };
+        let page_password_by_reason = Family::<ReasonLabel, Counter>::default();
         let page_password = |reason| {
             page_password_by_reason
-                .get_or_create(&EndLabel { reason })
+                .get_or_create(&ReasonLabel { reason })
                 .clone()
         };
         Self {

@@ -157,7 +157,7 @@ impl Senders {
                 let (url, secret) = (self.unseal(url)?, self.unseal(secret)?);
                 let headers = headers
                     .iter()
-                    .map(|(name, value)| webhook::header(name, &self.open(value)?));
+                    .map(|(name, value)| webhook::header(name, &self.plain_value(value)?));
                 let headers = headers.collect::<Result<HeaderMap, Failure>>()?;
                 let Some(body) =
                     self.webhook_body(channel, template.as_ref(), &headers, attempt)?
@@ -173,7 +173,7 @@ impl Senders {
             } => {
                 let mut decrypted = Settings::default();
                 for (name, value) in settings {
-                    decrypted.set(name, &self.open(value)?);
+                    decrypted.set(name, &self.plain_value(value)?);
                 }
                 let outgoing = Outgoing {
                     message: self.message(channel, attempt)?,
@@ -206,7 +206,7 @@ impl Senders {
                     ack_link: None,
                     ..self.message(channel, attempt)?
                 };
-                self.inbox.take(InboxMessage {
+                self.inbox.push(InboxMessage {
                     key: row.key.clone(),
                     at: now,
                     event: row.event.clone(),
@@ -266,7 +266,7 @@ impl Senders {
         })
     }
 
-    fn open(&self, value: &StoredValue) -> Result<Zeroizing<String>, Failure> {
+    fn plain_value(&self, value: &StoredValue) -> Result<Zeroizing<String>, Failure> {
         match value {
             StoredValue::Plain(text) => Ok(text.clone().into()),
             StoredValue::Secret(sealed) => self.unseal(sealed),

@@ -16,7 +16,7 @@ use vigilmon_common::notify::message::{Fact, Message};
 use vigilmon_common::notify::row::{Recipients, Row, RowSubject, message_key};
 use vigilmon_common::time::Time;
 
-use crate::smtp::{self, Answers, Session, Sessions, Smtp, address};
+use crate::smtp::{self, Replies, Session, Sessions, Smtp, address};
 
 pub(super) struct Mailer {
     sessions: Sessions,
@@ -24,7 +24,7 @@ pub(super) struct Mailer {
     notified: Mutex<Notified>,
 }
 
-struct Receiver {
+struct Recipient {
     /// The normalized address that identifies the recipient in the outbox.
     identity: String,
     address: Address,
@@ -34,11 +34,11 @@ struct Receiver {
 /// because downstream servers may lack SMTPUTF8.
 #[derive(Default)]
 struct Outcome {
-    reached: usize,
+    accepted: usize,
     said: String,
-    refusals: Vec<Refusal>,
+    rejections: Vec<Refusal>,
     /// How many of the rejections are due to a failed transaction, not to the recipient.
-    unasked: usize,
+    transaction_failures: usize,
 }
 
 #[derive(Template)]
@@ -69,7 +69,7 @@ impl Mailer {
     /// Sends one email for all `rows`, which must have the same recipients.
     pub(super) async fn send(&self, to: &[String], rows: &[Row], message: &Message) -> Attempted {
         let row = &rows[0];
-        let receivers = match receivers(to, &row.recipients) {
+        let receivers = match select_recipients(to, &row.recipients) {
             Ok(receivers) => receivers,
             Err(text) => return Attempted::failed(Failure::new(FailureKind::Permanent, text)),
         };
@@ -91,7 +91,7 @@ impl Mailer {
             let replies = self.send_to(&mut session, group, rows, message).await;
             outcome.add(group, replies);
         }
-        session.leave().await;
+        session.release().await;
         outcome.attempted()
     }
 
@@ -105,7 +105,7 @@ impl Mailer {
         now: Time,
     ) {
         let notified = || self.notified.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut due = receivers(to, &blocked.recipients).unwrap_or_default();
+        let mut due = select_recipients(to, &blocked.recipients).unwrap_or_default();
         let mut row = blocked.clone();
         row.key.push_str("_limit");
         let done = due.extract_if(.., |it| !notified().claim(project, &it.identity, now));
@@ -132,18 +132,18 @@ impl Mailer {
     async fn send_to(
         &self,
         session: &mut Session<'_>,
-        to: &[Receiver],
+        to: &[Recipient],
         rows: &[Row],
         message: &Message,
-    ) -> Result<Answers, Failure> {
+    ) -> Result<Replies, Failure> {
         let addresses: Vec<Address> = to.iter().map(|one| one.address.clone()).collect();
         let mut all = addresses.iter().chain([&self.from.email]);
-        if all.any(address::needs_utf8) && !session.takes_utf8() {
+        if all.any(address::needs_utf8) && !session.supports_utf8() {
             let failure = Failure::new(FailureKind::Permanent, smtp::NEEDS_UTF8);
             let rejected = (0..to.len()).map(|index| (index, failure.clone()));
-            return Ok(Answers {
-                refused: rejected.collect(),
-                taken: None,
+            return Ok(Replies {
+                rejected: rejected.collect(),
+                accepted: None,
             });
         }
         let mail = self.compose(&addresses, rows, message);
@@ -185,17 +185,17 @@ impl Mailer {
 }
 
 impl Outcome {
-    fn add(&mut self, to: &[Receiver], replies: Result<Answers, Failure>) {
+    fn add(&mut self, to: &[Recipient], replies: Result<Replies, Failure>) {
         let rejected = match replies {
             Ok(replies) => {
-                if let Some(reply) = replies.taken {
-                    self.reached += to.len() - replies.refused.len();
+                if let Some(reply) = replies.accepted {
+                    self.accepted += to.len() - replies.rejected.len();
                     self.said = reply;
                 }
-                replies.refused
+                replies.rejected
             }
             Err(failure) => {
-                self.unasked += to.len();
+                self.transaction_failures += to.len();
                 (0..to.len()).map(|at| (at, failure.clone())).collect()
             }
         };
@@ -203,32 +203,32 @@ impl Outcome {
             receiver: to[at].identity.clone(),
             failure,
         });
-        self.refusals.extend(refusals);
+        self.rejections.extend(refusals);
     }
 
     fn attempted(mut self) -> Attempted {
-        let reached = self.reached;
-        if reached == 0 && self.unasked == self.refusals.len() {
+        let reached = self.accepted;
+        if reached == 0 && self.transaction_failures == self.rejections.len() {
             // Every transaction failed, so report one server failure instead of one per recipient.
-            if let Some(first) = self.refusals.pop() {
+            if let Some(first) = self.rejections.pop() {
                 return Attempted::failed(first.failure);
             }
         }
-        if reached > 0 && self.refusals.is_empty() {
+        if reached > 0 && self.rejections.is_empty() {
             return Attempted::delivered(format!("accepted by the SMTP server: {}", self.said));
         }
-        let summary = Refusal::told(&self.refusals);
+        let summary = Refusal::told(&self.rejections);
         let detail = match reached {
             0 => summary,
             _ => {
-                let all = reached + self.refusals.len();
+                let all = reached + self.rejections.len();
                 format!("accepted for {reached} of {all} recipients; rejected for {summary}")
             }
         };
         Attempted {
             answer: Answer::ByReceiver {
                 reached: reached > 0,
-                refusals: self.refusals,
+                refusals: self.rejections,
             },
             detail,
         }
@@ -237,11 +237,11 @@ impl Outcome {
 
 /// The number of recipients of an outbox entry.
 pub(super) fn recipient_count(to: &[String], recipients: &Recipients) -> usize {
-    receivers(to, recipients).map_or(0, |receivers| receivers.len())
+    select_recipients(to, recipients).map_or(0, |receivers| receivers.len())
 }
 
 /// The channel's recipients that an outbox entry applies to.
-fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, String> {
+fn select_recipients(to: &[String], recipients: &Recipients) -> Result<Vec<Recipient>, String> {
     let mut receivers = Vec::new();
     for text in to {
         let address: Address = text
@@ -254,7 +254,7 @@ fn receivers(to: &[String], recipients: &Recipients) -> Result<Vec<Receiver>, St
         };
         if is_included {
             let address = address::wire_form(&address);
-            receivers.push(Receiver { identity, address });
+            receivers.push(Recipient { identity, address });
         }
     }
     Ok(receivers)

@@ -14,20 +14,20 @@ use vigilmon_common::notify::row::Row;
 /// The maximum number of queued events.
 const MAILBOX_MAX: usize = 1024;
 /// The timeout for listing pending entries.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Wakes the worker; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Sender {
     events: mpsc::Sender<Event>,
-    pub(super) missed: Arc<Missed>,
+    pub(super) overflow: Arc<Overflow>,
 }
 
 /// The worker's end of the queue.
 #[derive(Debug)]
 pub struct Mailbox {
     pub(super) events: mpsc::Receiver<Event>,
-    pub(super) missed: Arc<Missed>,
+    pub(super) overflow: Arc<Overflow>,
 }
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(super) enum Event {
     SilenceEnded,
     HoldsChanged(Vec<IncidentId>),
     /// A request for a channel's pending entries.
-    Waiting(ChannelId, oneshot::Sender<Vec<Waiting>>),
+    ListPending(ChannelId, oneshot::Sender<Vec<Waiting>>),
 }
 
 /// A pending outbox entry.
@@ -53,8 +53,8 @@ pub struct Waiting {
 
 /// Signals that the queue overflowed.
 #[derive(Debug, Default)]
-pub(super) struct Missed {
-    any: AtomicBool,
+pub(super) struct Overflow {
+    is_set: AtomicBool,
     wake: Notify,
 }
 
@@ -62,20 +62,20 @@ pub(super) struct Missed {
 #[must_use]
 pub fn channel() -> (Sender, Mailbox) {
     let (sender, receiver) = mpsc::channel(MAILBOX_MAX);
-    let overflow = Arc::new(Missed::default());
+    let overflow = Arc::new(Overflow::default());
     let mailbox = Mailbox {
         events: receiver,
-        missed: Arc::clone(&overflow),
+        overflow: Arc::clone(&overflow),
     };
     let events = sender;
-    (Sender { events, missed: overflow }, mailbox)
+    (Sender { events, overflow }, mailbox)
 }
 
 impl Sender {
     /// Queues committed entries. After an overflow, nothing is queued until the worker reloads the
     /// store, so that entries stay in order.
     pub fn added(&self, rows: Vec<Row>) {
-        if !self.missed.any.load(Ordering::Acquire) {
+        if !self.overflow.is_set.load(Ordering::Acquire) {
             self.send(Event::Added(rows));
         }
     }
@@ -98,8 +98,8 @@ impl Sender {
     /// A channel's pending entries, earliest first. `None` if the worker does not respond.
     pub async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
         let (reply, response) = oneshot::channel();
-        let request = self.events.send(Event::Waiting(channel, reply));
-        tokio::time::timeout(ANSWER_WITHIN, async {
+        let request = self.events.send(Event::ListPending(channel, reply));
+        tokio::time::timeout(QUERY_TIMEOUT, async {
             request.await.ok()?;
             response.await.ok()
         })
@@ -109,21 +109,21 @@ impl Sender {
 
     fn send(&self, event: Event) {
         if self.events.try_send(event).is_err() {
-            self.missed.note();
+            self.overflow.set();
         }
     }
 }
 
-impl Missed {
+impl Overflow {
     /// Waits for an overflow and clears the flag.
     pub(super) async fn wait(&self) {
-        while !self.any.swap(false, Ordering::AcqRel) {
+        while !self.is_set.swap(false, Ordering::AcqRel) {
             self.wake.notified().await;
         }
     }
 
-    pub(super) fn note(&self) {
-        self.any.store(true, Ordering::Release);
+    pub(super) fn set(&self) {
+        self.is_set.store(true, Ordering::Release);
         self.wake.notify_one();
     }
 }

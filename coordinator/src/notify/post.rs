@@ -33,7 +33,7 @@ const USER_AGENT: &str = concat!("Vigilmon/", env!("CARGO_PKG_VERSION"));
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How many bytes of a response are read, so that the connection can be reused. The rest is
 /// dropped.
-const ANSWER_MAX: usize = 16 * 1024;
+const RESPONSE_MAX: usize = 16 * 1024;
 /// Idle connections kept per host. All attempts that share a commit are idle during it.
 const IDLE_MAX: usize = 64;
 
@@ -72,7 +72,7 @@ impl Poster {
         let tls = trust::client_config(certificates)?;
         let client = Client::builder()
             .tls_backend_preconfigured(tls.clone())
-            .dns_resolver(Guard(Arc::clone(&policy)))
+            .dns_resolver(PolicyResolver(Arc::clone(&policy)))
             .redirect(redirect::Policy::none())
             .no_proxy()
             .timeout(REQUEST_TIMEOUT)
@@ -277,10 +277,10 @@ async fn read(mut response: Response, now: Time, time_limit: Duration) -> Reply 
     let wait = wait.and_then(|value| retry_after(value.to_str().ok()?, now));
     let mut body = Vec::new();
     let read_body = async {
-        while body.len() < ANSWER_MAX
+        while body.len() < RESPONSE_MAX
             && let Ok(Some(chunk)) = response.chunk().await
         {
-            let room = ANSWER_MAX - body.len();
+            let room = RESPONSE_MAX - body.len();
             body.extend_from_slice(&chunk[..chunk.len().min(room)]);
         }
     };
@@ -294,9 +294,9 @@ async fn read(mut response: Response, now: Time, time_limit: Duration) -> Reply 
 }
 
 /// A resolver that returns only allowed addresses.
-struct Guard(Arc<AddressPolicy>);
+struct PolicyResolver(Arc<AddressPolicy>);
 
-impl Resolve for Guard {
+impl Resolve for PolicyResolver {
     fn resolve(&self, name: Name) -> Resolving {
         let policy = Arc::clone(&self.0);
         Box::pin(async move {

@@ -31,14 +31,14 @@ pub(super) fn records(
         };
         let tried = finished.filter(|f| f.rows.contains(&row.id));
         let (result, detail) = match &row.state {
-            RowState::Pending => (DeliveryResult::Failed, tried?.met.detail.clone()),
-            RowState::Sent(_) => (DeliveryResult::Sent, tried?.met.detail.clone()),
+            RowState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
+            RowState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
             RowState::Dead(why) => (DeliveryResult::Dead, why.clone()),
             RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
             RowState::Superseded(by) => (DeliveryResult::Superseded, format!("superseded by {by}")),
         };
         let was_tried = tried
-            .is_some_and(|f| !matches!(f.met.answer, Answer::Withheld(_) | Answer::Skipped(_)));
+            .is_some_and(|f| !matches!(f.outcome.answer, Answer::Withheld(_) | Answer::Skipped(_)));
         Some(DeliveryRecord {
             row: row.id,
             key: row.key.clone(),
@@ -54,9 +54,9 @@ pub(super) fn records(
             result,
             detail,
             subject: subject(row),
-            message: kept(row),
+            message: message_for_resend(row),
             receiver: row.recipients.only.clone(),
-            refusals: tried.map_or_else(Vec::new, |f| refusals(&f.met.answer)),
+            refusals: tried.map_or_else(Vec::new, |f| refusals(&f.outcome.answer)),
         })
     };
     changes.iter().filter_map(of_change).collect()
@@ -90,7 +90,7 @@ pub(super) fn subject(row: &Row) -> String {
     title.chars().take(SUBJECT_MAX).collect()
 }
 
-fn kept(row: &Row) -> Option<KeptMessage> {
+fn message_for_resend(row: &Row) -> Option<KeptMessage> {
     let has_message = row.state != RowState::Pending && !row.body.is_empty();
     (has_message && row.body.len() <= BODY_MAX).then(|| KeptMessage {
         seq: row.seq,

@@ -22,7 +22,7 @@ use vigilmon_runtime::clock::{Stopwatch, SystemClock};
 
 use crate::secret::SecretKey;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Polls until `what` returns a value, and panics on timeout.
 pub(super) async fn wait_for<T>(name: &str, mut what: impl FnMut() -> Option<T>) -> T {
@@ -31,7 +31,7 @@ pub(super) async fn wait_for<T>(name: &str, mut what: impl FnMut() -> Option<T>)
         if let Some(found) = what() {
             return found;
         }
-        assert!(watch.elapsed() < PATIENCE, "{name} did not happen");
+        assert!(watch.elapsed() < TEST_TIMEOUT, "{name} did not happen");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -69,12 +69,12 @@ impl Planned {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Desk(Arc<Mutex<(VecDeque<Planned>, Vec<Received>)>>);
+struct ServerState(Arc<Mutex<(VecDeque<Planned>, Vec<Received>)>>);
 
 /// An HTTP server that records its requests.
 pub(super) struct Receiver {
     pub(super) address: SocketAddr,
-    desk: Desk,
+    state: ServerState,
     _task: JoinSet<()>,
 }
 
@@ -82,13 +82,13 @@ impl Receiver {
     pub(super) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let state = Desk::default();
-        let router = Router::new().fallback(answer).with_state(state.clone());
+        let state = ServerState::default();
+        let router = Router::new().fallback(respond).with_state(state.clone());
         let mut task = JoinSet::new();
         task.spawn(async move { axum::serve(listener, router).await.unwrap() });
         Self {
             address,
-            desk: state,
+            state,
             _task: task,
         }
     }
@@ -98,16 +98,16 @@ impl Receiver {
     }
 
     pub(super) fn plan(&self, plan: impl IntoIterator<Item = Planned>) {
-        self.desk.0.lock().unwrap().0.extend(plan);
+        self.state.0.lock().unwrap().0.extend(plan);
     }
 
     pub(super) fn received(&self) -> Vec<Received> {
-        self.desk.0.lock().unwrap().1.clone()
+        self.state.0.lock().unwrap().1.clone()
     }
 }
 
-async fn answer(
-    State(state): State<Desk>,
+async fn respond(
+    State(state): State<ServerState>,
     uri: axum::http::Uri,
     headers: HeaderMap,
     body: Bytes,

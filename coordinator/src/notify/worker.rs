@@ -34,7 +34,7 @@ use crate::store::{DeliveryRecord, StateStore};
 /// Limits how long a wall clock change can delay an entry.
 const SLEEP_MAX: Duration = Duration::from_secs(30);
 /// How long attempts in flight may continue during shutdown.
-const DRAIN: Duration = Duration::from_millis(1500);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The maximum number of pending entries in one response.
 const WAITING_MAX: usize = 1000;
@@ -128,7 +128,7 @@ pub(super) struct Finished {
     pub(super) rows: BTreeSet<u64>,
     pub(super) at: Time,
     pub(super) took: Duration,
-    pub(super) met: Attempted,
+    pub(super) outcome: Attempted,
 }
 
 impl Worker {
@@ -152,7 +152,7 @@ impl Worker {
 
     /// Restricts sending to while this lease is held. Afterward, another coordinator sends the same
     /// entries.
-    pub(crate) fn under(self, lease: Option<Arc<Lease>>) -> Self {
+    pub(crate) fn with_lease(self, lease: Option<Arc<Lease>>) -> Self {
         Self { lease, ..self }
     }
 
@@ -167,7 +167,7 @@ impl Worker {
     ) -> anyhow::Result<()> {
         self.load().await?;
         loop {
-            let delay = self.nap();
+            let delay = self.sleep_duration();
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return self.drain().await,
@@ -176,11 +176,11 @@ impl Worker {
                     Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id)).await?,
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
-                    Event::Waiting(id, reply) => self.tell_waiting(id, reply),
+                    Event::ListPending(id, reply) => self.reply_pending(id, reply),
                 },
-                () = mailbox.missed.wait() => self.reload(&mut mailbox).await?,
+                () = mailbox.overflow.wait() => self.reload(&mut mailbox).await?,
                 Some(ended) = self.attempts.join_next_with_id() => {
-                    let inputs = self.landed(ended);
+                    let inputs = self.collect_finished(ended);
                     self.apply_all(inputs).await?;
                 }
                 () = tokio::time::sleep(delay) => self.apply(Input::Tick).await?,
@@ -211,12 +211,12 @@ impl Worker {
             match event {
                 Event::Added(_) | Event::SilenceEnded | Event::HoldsChanged(_) => {}
                 Event::ChannelSaved(id) => saved.push(id),
-                Event::Waiting(id, reply) => queries.push((id, reply)),
+                Event::ListPending(id, reply) => queries.push((id, reply)),
             }
         }
         self.load().await?;
         for (id, reply) in queries {
-            self.tell_waiting(id, reply);
+            self.reply_pending(id, reply);
         }
         for id in saved {
             self.apply(Input::ChannelSaved(id)).await?;
@@ -225,7 +225,7 @@ impl Worker {
     }
 
     /// Replies with a channel's pending entries. The requester may already be gone.
-    fn tell_waiting(&self, channel: ChannelId, reply: oneshot::Sender<Vec<Waiting>>) {
+    fn reply_pending(&self, channel: ChannelId, reply: oneshot::Sender<Vec<Waiting>>) {
         let mut waiting: Vec<Waiting> = self
             .machine
             .waiting_for(channel)
@@ -246,14 +246,14 @@ impl Worker {
         let _ = reply.send(waiting);
     }
 
-    fn nap(&self) -> Duration {
+    fn sleep_duration(&self) -> Duration {
         let wake = self.machine.next_wake();
         let wait = wake.map(|at| at.since(self.shared.clock.now()));
         wait.unwrap_or(SLEEP_MAX).min(SLEEP_MAX)
     }
 
     /// Collects `first` and all other finished attempts, so that they share a commit.
-    fn landed(
+    fn collect_finished(
         &mut self,
         first: Result<(Id, Finished), JoinError>,
     ) -> Vec<(Input, Option<Finished>)> {
@@ -268,12 +268,12 @@ impl Worker {
                     rows: rows.into_iter().collect(),
                     at: self.shared.clock.now(),
                     took: Duration::ZERO,
-                    met: Attempted::failed(Failure::transient(
+                    outcome: Attempted::failed(Failure::transient(
                         "internal error during the delivery attempt",
                     )),
                 }
             });
-            let (answer, random) = (finished.met.answer.clone(), random::number());
+            let (answer, random) = (finished.outcome.answer.clone(), random::number());
             Some((
                 Input::Finished {
                     row,
@@ -358,7 +358,7 @@ impl Worker {
                 .commit(changes.into_values().collect(), log)
                 .await?;
         }
-        self.gauge();
+        self.update_pending_gauge();
         Ok(effects)
     }
 
@@ -380,13 +380,13 @@ impl Worker {
         if self.lease.as_ref().is_some_and(|lease| !lease.holds()) {
             return Ok(());
         }
-        let limit = tokio::time::sleep(DRAIN);
+        let limit = tokio::time::sleep(DRAIN_TIMEOUT);
         tokio::pin!(limit);
         loop {
             tokio::select! {
                 ended = self.attempts.join_next_with_id() => match ended {
                     Some(ended) => {
-                        let inputs = self.landed(ended);
+                        let inputs = self.collect_finished(ended);
                         self.decide(inputs).await?;
                     }
                     None => return Ok(()),
@@ -420,7 +420,7 @@ impl Worker {
         }
     }
 
-    fn gauge(&self) {
+    fn update_pending_gauge(&self) {
         let pending = self.machine.pending();
         let named = pending.filter_map(|(id, count)| Some((self.name(id)?, count)));
         self.metrics.set_outbox_pending(named.collect());
@@ -456,7 +456,7 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
             let attempt = Attempt {
                 rows,
                 untrusted: shared.channels.untrusted(&channel),
-                copy_of: copies_of(&*shared.channels, rows),
+                copy_of: fallback_origins(&*shared.channels, rows),
                 down_now: is_digest
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
@@ -478,12 +478,12 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
         rows: rows.iter().map(|row| row.id).collect(),
         at,
         took: watch.elapsed(),
-        met: outcome,
+        outcome,
     }
 }
 
 /// The names of the failed channels for which these entries are fallbacks.
-fn copies_of(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
+fn fallback_origins(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
     let origin = |row: &Row| match row.purpose {
         Purpose::Fallback(of) => Some(of),
         _ => None,

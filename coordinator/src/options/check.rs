@@ -76,9 +76,9 @@ fn settings(
     let mut problems = Problems::none();
     let data = file.path_under("--data", &flags.data, "data_dir");
     let http = file.text_under("--http", &flags.http, "http.listen");
-    let http = parse::address(&or("--http", http, HTTP_DEFAULT), &mut problems);
+    let http = parse::address(&or_default("--http", http, HTTP_DEFAULT), &mut problems);
     let grpc = file.text_under("--grpc", &flags.grpc, "grpc.listen");
-    let grpc = parse::address(&or("--grpc", grpc, GRPC_DEFAULT), &mut problems);
+    let grpc = parse::address(&or_default("--grpc", grpc, GRPC_DEFAULT), &mut problems);
     let names = file.texts("grpc.names");
     let names = all_over("--grpc-names", &flags.grpc_names, names);
     let grpc_names = parse::server_names(&names, &mut problems);
@@ -174,7 +174,7 @@ fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Opti
     let in_file = file.number("api.rate");
     let flag = flags.api_rate.clone();
     let setting = flag.map(|rate| Given::flag("--api-rate", rate)).or(in_file);
-    let Given { value, place } = or("--api-rate", setting, API_RATE_DEFAULT);
+    let Given { value, place } = or_default("--api-rate", setting, API_RATE_DEFAULT);
     let rate = scalar::count(&value);
     if rate.is_none() {
         let remedy = "use the number of requests per minute, such as 600, or 0 for no limit";
@@ -200,7 +200,7 @@ fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -
 fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Duration {
     let flag = "--store-alert-after";
     let setting = file.text_under(flag, &flags.store_alert_after, "store.alert_after");
-    let Given { value, place } = or(flag, setting, "1m");
+    let Given { value, place } = or_default(flag, setting, "1m");
     let delay = duration::parse(&value).unwrap_or_default();
     // A shorter delay would report an ordinary failover.
     if !(10..=86_400).contains(&delay.as_secs()) {
@@ -219,14 +219,14 @@ fn owners(setting: Option<usize>, problems: &mut Problems) -> usize {
     owners
 }
 
-fn or(flag: &str, setting: Option<Given<String>>, default: &str) -> Given<String> {
+fn or_default(flag: &str, setting: Option<Given<String>>, default: &str) -> Given<String> {
     setting.unwrap_or_else(|| Given::flag(flag, default.to_owned()))
 }
 
 fn logging(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> Logging {
     let flags = &daemon.flags;
     let filter = file.text_under("--log-filter", &flags.log_filter, "log.filter");
-    let filter = or("--log-filter", filter, FILTER_DEFAULT);
+    let filter = or_default("--log-filter", filter, FILTER_DEFAULT);
     if let Err(error) = telemetry::check(&filter.value) {
         problems.add(filter.place, error.to_string(), "");
     }
@@ -365,7 +365,11 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
             } in found.as_slice()
             {
                 let is_url_problem = field == crate::smtp::URL_FIELD;
-                let place = if is_url_problem { &url.place } else { &sender_source };
+                let place = if is_url_problem {
+                    &url.place
+                } else {
+                    &sender_source
+                };
                 problems.add(place.as_str(), message.as_str(), remedy.as_str());
             }
             None
@@ -455,7 +459,7 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
             "use a URL that starts with https:// or http://",
         );
     }
-    let setting = or("--alive-every", every, "1m");
+    let setting = or_default("--alive-every", every, "1m");
     let every = duration::parse(&setting.value).unwrap_or_default();
     if !(1..=86_400).contains(&every.as_secs()) {
         problems.add(

@@ -15,7 +15,7 @@ fn fields(problems: &Problems) -> Vec<&str> {
 }
 
 #[test]
-fn all_that_is_wrong_with_flags_is_said_at_once() {
+fn all_invalid_flags_are_reported_together() {
     let flags = Flags {
         http: Some("127.0.0.1:99999".to_owned()),
         grpc: Some("nowhere".to_owned()),
@@ -106,7 +106,7 @@ fn sign_up_is_disabled_by_default_and_requires_an_smtp_server() {
 }
 
 #[test]
-fn a_whole_file_is_understood() {
+fn a_complete_config_file_is_parsed() {
     let text = r#"
         data_dir = "/var/lib/vigilmon"
         public_url = "https://status.example.org"
@@ -149,7 +149,7 @@ fn a_whole_file_is_understood() {
 }
 
 #[test]
-fn flags_go_over_the_file_and_the_file_over_defaults() {
+fn flags_override_the_file_which_overrides_defaults() {
     let mut daemon = DaemonFlags::default();
     let text = "[http]\nlisten = \"127.0.0.1:1\"\n[smtp]\nurl_file = \"/nowhere\"\n";
     daemon.flags.grpc = Some("127.0.0.1:2".to_owned());
@@ -164,7 +164,7 @@ fn flags_go_over_the_file_and_the_file_over_defaults() {
 }
 
 #[test]
-fn all_that_is_wrong_with_a_file_is_said_at_once_with_its_lines() {
+fn all_file_errors_are_reported_with_line_numbers() {
     let text = r#"data = "/var/lib/vigilmon"
 [[regions]]
 name = "US"
@@ -207,7 +207,7 @@ format = 3
 }
 
 #[test]
-fn more_names_than_a_certificate_takes_are_refused() {
+fn too_many_certificate_names_are_rejected() {
     let flags = Flags {
         grpc_names: (0..=50).map(|n| format!("n{n}.example")).collect(),
         ..Flags::default()
@@ -230,7 +230,7 @@ fn outcome(text: &str) -> String {
 const DEFAULT: &str = " # default: ";
 
 #[test]
-fn the_example_says_the_default_where_its_value_is_another() {
+fn the_example_states_the_default_of_each_non_default_value() {
     let example = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../deploy/config/coordinator.toml"

@@ -8,7 +8,7 @@ fn key(byte: u8) -> SecretKey {
 }
 
 #[test]
-fn what_is_sealed_opens_with_the_same_key_alone() {
+fn only_the_same_key_decrypts_a_secret() {
     let sealed = key(1).seal(b"whsec_abc");
     assert_eq!(*key(1).unseal(&sealed).unwrap(), b"whsec_abc");
     assert_eq!(key(2).unseal(&sealed), Err(OpenError::OtherKey));
@@ -16,12 +16,12 @@ fn what_is_sealed_opens_with_the_same_key_alone() {
 }
 
 #[test]
-fn the_same_secret_is_never_sealed_alike() {
+fn encrypting_twice_gives_different_ciphertexts() {
     assert_ne!(key(1).seal(b"x"), key(1).seal(b"x"));
 }
 
 #[test]
-fn a_changed_byte_is_noticed_wherever_it_is() {
+fn any_modified_byte_is_detected() {
     let sealed = key(1).seal(b"secret");
     for at in 0..sealed.len() {
         let mut changed = sealed.clone();
@@ -34,7 +34,7 @@ fn a_changed_byte_is_noticed_wherever_it_is() {
 }
 
 #[test]
-fn a_new_folder_gets_a_key_that_only_its_owner_reads() {
+fn a_new_key_file_is_readable_only_by_its_owner() {
     let folder = tempfile::tempdir().unwrap();
     let first = SecretKey::open(folder.path()).unwrap();
     let path = folder.path().join(FILE);
@@ -47,7 +47,7 @@ fn a_new_folder_gets_a_key_that_only_its_owner_reads() {
 }
 
 #[test]
-fn an_exposed_key_is_refused_with_the_remedy() {
+fn an_exposed_key_is_rejected_with_the_remedy() {
     let folder = tempfile::tempdir().unwrap();
     SecretKey::open(folder.path()).unwrap();
     let path = folder.path().join(FILE);
@@ -72,7 +72,7 @@ fn group_access_is_accepted_only_for_a_group_of_the_process() {
 }
 
 #[test]
-fn a_foreign_file_is_not_taken_for_a_key_and_stays() {
+fn an_invalid_key_file_is_rejected_and_not_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join(FILE);
     for text in ["", "hello", "vigilmon-secret-key-1 abc", &"x".repeat(1000)] {

@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_domain_goes_out_in_ascii_and_a_local_part_as_it_is() {
+    fn only_the_domain_is_converted_to_ascii() {
         for (written, wire) in [
             ("ops@example.com", "ops@example.com"),
             ("Ops@Bücher.example", "Ops@xn--bcher-kva.example"),
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_the_same_in_any_case_and_either_form_of_the_domain() {
+    fn identity_ignores_case_and_idna_encoding() {
         let one = identity(&address("Ops@BÜCHER.example"));
         assert_eq!(one, identity(&address("ops@xn--bcher-kva.example")));
         assert_ne!(one, identity(&address("ops@bucher.example")));

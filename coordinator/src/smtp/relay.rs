@@ -18,7 +18,7 @@ use super::address::wire_form;
 use super::priority::Priority;
 
 /// The default ports for implicit TLS, STARTTLS and plaintext.
-const PORT_WRAPPED: u16 = 465;
+const PORT_IMPLICIT_TLS: u16 = 465;
 const PORT_SUBMISSION: u16 = 587;
 const PORT_PLAIN: u16 = 25;
 
@@ -200,7 +200,7 @@ impl Authorities {
 }
 
 /// Whether `name` is a fully qualified host name.
-pub(super) fn is_full_name(name: &str) -> bool {
+pub(super) fn is_fully_qualified(name: &str) -> bool {
     name.contains('.') && is_host_name(name)
 }
 
@@ -214,7 +214,7 @@ impl Relay {
     fn parse(text: &str, problems: &mut Problems) -> Option<Self> {
         let text = text.trim();
         let Some((_, rest)) = text.split_once("://") else {
-            problems.add(URL_FIELD, "is not a valid URL", with_scheme(text));
+            problems.add(URL_FIELD, "is not a valid URL", missing_scheme_remedy(text));
             return None;
         };
         // Checked before parsing, because later errors would reveal part of the password.
@@ -231,7 +231,7 @@ impl Relay {
         let mut found = Problems::none();
         let encryption = encryption(&url, &mut found);
         let default_port = match encryption {
-            Encryption::Wrapped => PORT_WRAPPED,
+            Encryption::Wrapped => PORT_IMPLICIT_TLS,
             Encryption::Required | Encryption::Opportunistic => PORT_SUBMISSION,
             Encryption::None => PORT_PLAIN,
         };
@@ -252,7 +252,7 @@ impl Relay {
 }
 
 /// The remedy for a URL without a scheme, such as `use smtp://localhost:2525`.
-fn with_scheme(text: &str) -> String {
+fn missing_scheme_remedy(text: &str) -> String {
     let named = ["smtps:", "smtp:"]
         .iter()
         .find_map(|scheme| text.strip_prefix(scheme));
@@ -263,7 +263,7 @@ fn with_scheme(text: &str) -> String {
     if !is_port || !is_host_name(name) {
         return URL_REMEDY.to_owned();
     }
-    let is_implicit_tls = text.starts_with("smtps") || port == PORT_WRAPPED.to_string();
+    let is_implicit_tls = text.starts_with("smtps") || port == PORT_IMPLICIT_TLS.to_string();
     let scheme = if is_implicit_tls { "smtps" } else { "smtp" };
     format!("use {scheme}://{host}")
 }

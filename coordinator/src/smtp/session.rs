@@ -25,36 +25,36 @@ use vigilmon_runtime::tls_failure::TlsFailure;
 use super::address::needs_utf8;
 use super::one_line;
 use super::priority::Claim;
-use super::relay::{Encryption, Smtp, is_full_name};
+use super::relay::{Encryption, Smtp, is_fully_qualified};
 
 /// The timeout for each reply before the message is sent.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for all `RCPT TO` commands together. Some servers verify each recipient remotely.
-const RECEIVERS_WITHIN: Duration = Duration::from_secs(120);
+const RECIPIENTS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The timeout for the reply to the message (RFC 5321, 4.5.3.2.6, recommends ten minutes). With a
 /// short one, a slow server would deliver a duplicate on each retry.
-const TEXT_WITHIN: Duration = Duration::from_secs(300);
+const DATA_TIMEOUT: Duration = Duration::from_secs(300);
 /// The connect timeout for each IP address of the server.
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for `QUIT`, and for testing an idle connection.
-const GOODBYE_WITHIN: Duration = Duration::from_secs(1);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of concurrent sessions.
 const SESSIONS_MAX: usize = 4;
 /// How many characters of a reply an error quotes.
-const SAID_MAX: usize = 200;
+const QUOTED_REPLY_MAX: usize = 200;
 
 /// The error for an address that is not ASCII.
 pub(crate) const NEEDS_UTF8: &str =
     "this address requires SMTPUTF8, which the SMTP server does not support";
 
 /// The prefix of errors that are not SMTP replies.
-pub(super) const UNUSABLE: &str = "SMTP connection failed: ";
+pub(super) const CONNECTION_FAILED: &str = "SMTP connection failed: ";
 
 /// A session pool. A connection is reused only if another email is waiting.
 pub(crate) struct Sessions {
     smtp: Smtp,
     tls: Option<TlsParameters>,
-    places: Semaphore,
+    permits: Semaphore,
     waiting: AtomicUsize,
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
 }
@@ -64,8 +64,8 @@ pub(crate) struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
     is_broken: bool,
-    of: &'a Sessions,
-    _place: SemaphorePermit<'a>,
+    pool: &'a Sessions,
+    _permit: SemaphorePermit<'a>,
     _claim: Claim<'a>,
 }
 
@@ -78,17 +78,17 @@ pub(crate) enum SendError {
 }
 
 /// The server's replies in one transaction.
-pub(crate) struct Answers {
+pub(crate) struct Replies {
     /// The index and error of each rejected recipient.
-    pub(crate) refused: Vec<(usize, Failure)>,
+    pub(crate) rejected: Vec<(usize, Failure)>,
     /// The reply code for the accepted message. `None` if no recipient received it.
-    pub(crate) taken: Option<String>,
+    pub(crate) accepted: Option<String>,
 }
 
 /// Why a step of a session failed.
-enum Trouble {
-    Answer(smtp::Error),
-    Silence(Duration),
+enum StepError {
+    Smtp(smtp::Error),
+    Timeout(Duration),
 }
 
 impl Sessions {
@@ -98,7 +98,7 @@ impl Sessions {
         Ok(Self {
             tls: smtp.tls()?,
             smtp,
-            places: Semaphore::new(SESSIONS_MAX),
+            permits: Semaphore::new(SESSIONS_MAX),
             waiting: AtomicUsize::new(0),
             free: Mutex::default(),
         })
@@ -121,13 +121,13 @@ impl Sessions {
 
     async fn open_with<'a>(&'a self, claim: Claim<'a>) -> Result<Session<'a>, Failure> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let permit = timeout(ANSWER_WITHIN, self.places.acquire()).await;
+        let permit = timeout(REPLY_TIMEOUT, self.permits.acquire()).await;
         self.waiting.fetch_sub(1, Ordering::Relaxed);
         let Ok(Ok(permit)) = permit else {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
             return Err(Failure::transient(text));
         };
-        let connection = match self.left().await {
+        let connection = match self.take_idle().await {
             Some(connection) => connection,
             None => self.connect().await.map_err(|error| {
                 claim.connection_failed();
@@ -137,18 +137,18 @@ impl Sessions {
         Ok(Session {
             connection,
             is_broken: false,
-            of: self,
-            _place: permit,
+            pool: self,
+            _permit: permit,
             _claim: claim,
         })
     }
 
     /// Takes an idle connection that is still alive.
-    async fn left(&self) -> Option<AsyncSmtpConnection> {
+    async fn take_idle(&self) -> Option<AsyncSmtpConnection> {
         loop {
             let free = self.free().pop_front();
             let mut connection = free?;
-            if let Ok(true) = timeout(GOODBYE_WITHIN, connection.test_connected()).await {
+            if let Ok(true) = timeout(QUIT_TIMEOUT, connection.test_connected()).await {
                 return Some(connection);
             }
         }
@@ -158,7 +158,7 @@ impl Sessions {
         self.free.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn connect(&self) -> Result<AsyncSmtpConnection, Trouble> {
+    async fn connect(&self) -> Result<AsyncSmtpConnection, StepError> {
         let (host, port) = self.smtp.address();
         let hello = self.hello().await;
         let encryption = self.smtp.encryption();
@@ -166,22 +166,22 @@ impl Sessions {
             .tls
             .clone()
             .filter(|_| encryption == Encryption::Wrapped);
-        let limit = Some(CONNECT_WITHIN);
+        let limit = Some(CONNECT_TIMEOUT);
         let connecting =
             AsyncSmtpConnection::connect_tokio1((host, port), limit, &hello, implicit_tls, None);
-        let mut connection = within(ANSWER_WITHIN, connecting).await?;
+        let mut connection = with_timeout(REPLY_TIMEOUT, connecting).await?;
         let use_starttls = match encryption {
             Encryption::Required => true,
             Encryption::Opportunistic => connection.can_starttls(),
             Encryption::Wrapped | Encryption::None => false,
         };
         if let Some(tls) = self.tls.clone().filter(|_| use_starttls) {
-            within(ANSWER_WITHIN, connection.starttls(tls, &hello)).await?;
+            with_timeout(REPLY_TIMEOUT, connection.starttls(tls, &hello)).await?;
         }
         if let Some((user, password)) = self.smtp.user() {
             let credentials = Credentials::new(user.to_owned(), password.expose().to_owned());
             let known = [Mechanism::Plain, Mechanism::Login];
-            within(ANSWER_WITHIN, connection.auth(&known, &credentials)).await?;
+            with_timeout(REPLY_TIMEOUT, connection.auth(&known, &credentials)).await?;
         }
         Ok(connection)
     }
@@ -193,7 +193,7 @@ impl Sessions {
             return ClientId::Domain(name.to_owned());
         }
         match ClientId::default() {
-            ClientId::Domain(name) if is_full_name(&name) => ClientId::Domain(name),
+            ClientId::Domain(name) if is_fully_qualified(&name) => ClientId::Domain(name),
             _ => match self.own_address().await {
                 Some(IpAddr::V4(v4)) => ClientId::Ipv4(v4),
                 Some(IpAddr::V6(v6)) => ClientId::Ipv6(v6),
@@ -204,7 +204,11 @@ impl Sessions {
 
     /// The local IP address on the route to the server. Connecting a UDP socket sends nothing.
     async fn own_address(&self) -> Option<IpAddr> {
-        let found = timeout(CONNECT_WITHIN, tokio::net::lookup_host(self.smtp.address())).await;
+        let found = timeout(
+            CONNECT_TIMEOUT,
+            tokio::net::lookup_host(self.smtp.address()),
+        )
+        .await;
         let relay = found.ok()?.ok()?.next()?;
         let any: SocketAddr = match relay {
             SocketAddr::V4(_) => ([0; 4], 0).into(),
@@ -216,22 +220,26 @@ impl Sessions {
     }
 }
 
-impl Answers {
+impl Replies {
     /// Keeps the individual rejections, and fails all other recipients with `failure`.
-    fn not_even(mut rejected: Vec<(usize, Failure)>, recipients: usize, failure: &Failure) -> Self {
+    fn all_failed(
+        mut rejected: Vec<(usize, Failure)>,
+        recipients: usize,
+        failure: &Failure,
+    ) -> Self {
         let known: Vec<usize> = rejected.iter().map(|(index, _)| *index).collect();
         let others = (0..recipients).filter(|index| !known.contains(index));
         rejected.extend(others.map(|index| (index, failure.clone())));
         Self {
-            refused: rejected,
-            taken: None,
+            rejected,
+            accepted: None,
         }
     }
 }
 
 impl Session<'_> {
     /// Whether the server offers SMTPUTF8.
-    pub(crate) fn takes_utf8(&self) -> bool {
+    pub(crate) fn supports_utf8(&self) -> bool {
         self.connection
             .server_info()
             .supports_feature(Extension::SmtpUtfEight)
@@ -249,7 +257,7 @@ impl Session<'_> {
         to: &Address,
         text: &[u8],
     ) -> Result<(), SendError> {
-        if needs_utf8(to) && !self.takes_utf8() {
+        if needs_utf8(to) && !self.supports_utf8() {
             let failure = Failure::new(FailureKind::Permanent, NEEDS_UTF8);
             return Err(SendError::Email(failure));
         }
@@ -258,7 +266,7 @@ impl Session<'_> {
             begun.map_err(|error| (Stage::Setup, error))?;
             let added = self.add_recipient(to).await;
             added.map_err(|error| (Stage::Recipient, error))?;
-            let sent = self.hand_over(text).await;
+            let sent = self.send_data(text).await;
             sent.map_err(|error| (Stage::Data, error))
         };
         let Err((stage, error)) = transaction.await else {
@@ -283,7 +291,7 @@ impl Session<'_> {
         from: &Address,
         to: &[Address],
         text: &[u8],
-    ) -> Result<Answers, Failure> {
+    ) -> Result<Replies, Failure> {
         if self.is_broken {
             return Err(Failure::transient("the SMTP server closed the session"));
         }
@@ -295,7 +303,7 @@ impl Session<'_> {
     }
 
     /// Completes the transaction that [`Self::begin`] started.
-    async fn complete(&mut self, to: &[Address], text: &[u8]) -> Result<Answers, Failure> {
+    async fn complete(&mut self, to: &[Address], text: &[u8]) -> Result<Replies, Failure> {
         let rejected = match self.add_recipients(to).await {
             Ok(rejected) => rejected,
             Err(error) => {
@@ -307,19 +315,19 @@ impl Session<'_> {
             // If the reset fails, the next email reports the broken session.
             self.is_broken = !self.reset().await;
             let accepted = None;
-            return Ok(Answers { refused: rejected, taken: accepted });
+            return Ok(Replies { rejected, accepted });
         }
-        match self.hand_over(text).await {
-            Ok(code) => Ok(Answers {
-                refused: rejected,
-                taken: Some(code),
+        match self.send_data(text).await {
+            Ok(code) => Ok(Replies {
+                rejected,
+                accepted: Some(code),
             }),
             Err(error) => {
                 self.is_broken = true;
                 if rejected.is_empty() {
                     return Err(error.failure(Stage::Data));
                 }
-                Ok(Answers::not_even(
+                Ok(Replies::all_failed(
                     rejected,
                     to.len(),
                     &error.failure(Stage::Data),
@@ -329,19 +337,19 @@ impl Session<'_> {
     }
 
     /// Starts a transaction with `MAIL FROM`.
-    async fn begin(&mut self, from: &Address, to: &[Address]) -> Result<(), Trouble> {
+    async fn begin(&mut self, from: &Address, to: &[Address]) -> Result<(), StepError> {
         let mut parameters = Vec::new();
         if needs_utf8(from) || to.iter().any(needs_utf8) {
             parameters.push(MailParameter::SmtpUtfEight);
             parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
         }
         let begin = Mail::new(Some(from.clone()), parameters);
-        within(ANSWER_WITHIN, self.connection.command(begin)).await?;
+        with_timeout(REPLY_TIMEOUT, self.connection.command(begin)).await?;
         Ok(())
     }
 
     /// Sends `RCPT TO` for each recipient. Returns the positions of the rejected ones, with the reasons.
-    async fn add_recipients(&mut self, to: &[Address]) -> Result<Vec<(usize, Failure)>, Trouble> {
+    async fn add_recipients(&mut self, to: &[Address]) -> Result<Vec<(usize, Failure)>, StepError> {
         let commands = async {
             let mut rejected = Vec::new();
             for (index, recipient) in to.iter().enumerate() {
@@ -353,53 +361,53 @@ impl Session<'_> {
             }
             Ok(rejected)
         };
-        let result = timeout(RECEIVERS_WITHIN, commands).await;
-        result.unwrap_or(Err(Trouble::Silence(RECEIVERS_WITHIN)))
+        let result = timeout(RECIPIENTS_TIMEOUT, commands).await;
+        result.unwrap_or(Err(StepError::Timeout(RECIPIENTS_TIMEOUT)))
     }
 
-    async fn add_recipient(&mut self, to: &Address) -> Result<(), Trouble> {
+    async fn add_recipient(&mut self, to: &Address) -> Result<(), StepError> {
         let command = Rcpt::new(to.clone(), Vec::new());
-        within(ANSWER_WITHIN, self.connection.command(command)).await?;
+        with_timeout(REPLY_TIMEOUT, self.connection.command(command)).await?;
         Ok(())
     }
 
     /// Aborts the transaction. Returns whether the session is still usable.
     async fn reset(&mut self) -> bool {
-        within(ANSWER_WITHIN, self.connection.command(Rset))
+        with_timeout(REPLY_TIMEOUT, self.connection.command(Rset))
             .await
             .is_ok()
     }
 
     /// Sends the message and returns the reply code.
-    async fn hand_over(&mut self, text: &[u8]) -> Result<String, Trouble> {
-        within(ANSWER_WITHIN, self.connection.command(Data)).await?;
+    async fn send_data(&mut self, text: &[u8]) -> Result<String, StepError> {
+        with_timeout(REPLY_TIMEOUT, self.connection.command(Data)).await?;
         // lettre writes the final dot separately, which Nagle's algorithm delays by 40 ms per email.
         let data = String::from_utf8_lossy(text).replace("\r\n.", "\r\n..") + "\r\n.\r\n";
-        let response = within(TEXT_WITHIN, self.connection.command(data)).await?;
+        let response = with_timeout(DATA_TIMEOUT, self.connection.command(data)).await?;
         Ok(response.code().to_string())
     }
 
     /// Passes the connection to a waiting email, or closes it.
-    pub(crate) async fn leave(mut self) {
+    pub(crate) async fn release(mut self) {
         if self.is_broken {
             return;
         }
-        if self.of.waiting.load(Ordering::Relaxed) > 0 {
-            self.of.free().push_back(self.connection);
+        if self.pool.waiting.load(Ordering::Relaxed) > 0 {
+            self.pool.free().push_back(self.connection);
         } else {
             // The email is already sent, so a failed `QUIT` does not matter.
-            let _ = timeout(GOODBYE_WITHIN, self.connection.quit()).await;
+            let _ = timeout(QUIT_TIMEOUT, self.connection.quit()).await;
         }
     }
 }
 
-async fn within<T>(
+async fn with_timeout<T>(
     limit: Duration,
     step: impl Future<Output = Result<T, smtp::Error>>,
-) -> Result<T, Trouble> {
+) -> Result<T, StepError> {
     match timeout(limit, step).await {
-        Ok(reply) => reply.map_err(Trouble::Answer),
-        Err(_) => Err(Trouble::Silence(limit)),
+        Ok(reply) => reply.map_err(StepError::Smtp),
+        Err(_) => Err(StepError::Timeout(limit)),
     }
 }
 
@@ -411,42 +419,42 @@ fn root_cause(mut error: &(dyn Error + 'static)) -> String {
     one_line(&error.to_string())
 }
 
-impl Trouble {
+impl StepError {
     /// Whether the connection failed or the server is closing it (421).
     fn ends_session(&self) -> bool {
         match self {
-            Self::Answer(error) => error.status().is_none_or(|code| code.to_string() == "421"),
-            Self::Silence(_) => true,
+            Self::Smtp(error) => error.status().is_none_or(|code| code.to_string() == "421"),
+            Self::Timeout(_) => true,
         }
     }
 
     fn cause(&self, stage: Stage) -> Cause {
         match self {
-            Self::Answer(error) if error.status().is_some() => Cause::of(stage, &root_cause(error)),
-            Self::Answer(_) | Self::Silence(_) if stage == Stage::Setup => Cause::Sender,
-            Self::Answer(_) | Self::Silence(_) => Cause::Unknown,
+            Self::Smtp(error) if error.status().is_some() => Cause::of(stage, &root_cause(error)),
+            Self::Smtp(_) | Self::Timeout(_) if stage == Stage::Setup => Cause::Sender,
+            Self::Smtp(_) | Self::Timeout(_) => Cause::Unknown,
         }
     }
 
     /// The error to report, and whether to retry.
     fn failure(&self, stage: Stage) -> Failure {
         let error = match self {
-            Self::Answer(error) => error,
-            Self::Silence(limit) => {
+            Self::Smtp(error) => error,
+            Self::Timeout(limit) => {
                 let seconds = limit.as_secs();
                 let text = format!("the SMTP server did not respond within {seconds}s");
                 return Failure::transient(text);
             }
         };
-        let cause: String = root_cause(error).chars().take(SAID_MAX).collect();
+        let cause: String = root_cause(error).chars().take(QUOTED_REPLY_MAX).collect();
         let Some(code) = error.status().map(|code| code.to_string()) else {
             let trust_remedy = match cause.contains("CaUsedAsEndEntity") {
                 true => "configure the SMTP server with a non-CA certificate (CA:FALSE)",
                 false => "specify the server's CA certificate with --smtp-ca-file",
             };
             return Failure::transient(match TlsFailure::of(error, trust_remedy) {
-                Some(tls) => format!("{UNUSABLE}{}; {}", tls.cause, tls.remedy),
-                None => format!("{UNUSABLE}{cause}"),
+                Some(tls) => format!("{CONNECTION_FAILED}{}; {}", tls.cause, tls.remedy),
+                None => format!("{CONNECTION_FAILED}{cause}"),
             });
         };
         let text = match stage == Stage::Recipient && !self.ends_session() {

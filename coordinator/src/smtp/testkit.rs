@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Taken {
+pub(crate) struct ReceivedEmail {
     pub(crate) from: String,
     pub(crate) to: Vec<String>,
     pub(crate) data: String,
@@ -17,8 +17,8 @@ pub(crate) struct Taken {
 /// A minimal plaintext SMTP server that records the emails it receives.
 pub(crate) struct Relay {
     pub(crate) port: u16,
-    taken: Arc<Mutex<Vec<Taken>>>,
-    refusals: Arc<Mutex<VecDeque<&'static str>>>,
+    received: Arc<Mutex<Vec<ReceivedEmail>>>,
+    rejections: Arc<Mutex<VecDeque<&'static str>>>,
     _task: JoinSet<()>,
 }
 
@@ -38,31 +38,31 @@ impl Relay {
         });
         Self {
             port,
-            taken: received,
-            refusals: rejections,
+            received,
+            rejections,
             _task: task,
         }
     }
 
     /// Rejects the next recipient with this reply.
-    pub(crate) fn refuse(&self, line: &'static str) {
-        self.refusals.lock().unwrap().push_back(line);
+    pub(crate) fn reject_next(&self, line: &'static str) {
+        self.rejections.lock().unwrap().push_back(line);
     }
 
-    pub(crate) fn taken(&self) -> Vec<Taken> {
-        self.taken.lock().unwrap().clone()
+    pub(crate) fn received(&self) -> Vec<ReceivedEmail> {
+        self.received.lock().unwrap().clone()
     }
 }
 
 async fn serve(
     stream: TcpStream,
-    received: Arc<Mutex<Vec<Taken>>>,
+    received: Arc<Mutex<Vec<ReceivedEmail>>>,
     rejections: Arc<Mutex<VecDeque<&'static str>>>,
 ) {
     let (read, mut write) = stream.into_split();
     let mut lines = BufReader::new(read).lines();
     write.write_all(b"220 relay ESMTP\r\n").await.unwrap();
-    let mut mail = Taken::default();
+    let mut mail = ReceivedEmail::default();
     while let Ok(Some(line)) = lines.next_line().await {
         let word = line.split([' ', ':']).next().unwrap_or_default();
         let reply = match word.to_ascii_uppercase().as_str() {

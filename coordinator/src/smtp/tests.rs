@@ -13,7 +13,7 @@ fn refusal(url: &str, from: &str) -> String {
 }
 
 #[test]
-fn a_name_for_the_relay_is_a_host_name_or_an_address_in_brackets() {
+fn an_ehlo_name_is_a_host_name_or_a_bracketed_address() {
     for good in [
         "mail.example.org",
         "mail",
@@ -38,7 +38,7 @@ fn a_name_for_the_relay_is_a_host_name_or_an_address_in_brackets() {
 }
 
 #[test]
-fn the_relay_is_read_from_a_url_and_encrypted_by_default() {
+fn an_smtp_url_is_parsed_and_defaults_to_tls() {
     for (url, encryption) in [
         ("smtps://user:p%40ss@mail.example.org", Encryption::Wrapped),
         ("smtp://mail.example.org", Encryption::Required),
@@ -56,7 +56,7 @@ fn the_relay_is_read_from_a_url_and_encrypted_by_default() {
 }
 
 #[test]
-fn a_relay_that_cannot_be_is_refused_with_everything_wrong() {
+fn invalid_smtp_settings_are_rejected_with_all_problems() {
     for (url, part) in [
         (
             "mail.example.org",

@@ -25,7 +25,7 @@ use super::copy::BATCH_BYTES;
 use super::data_dir::{DataDir, DataDirError};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
-use super::open::make;
+use super::open::create_atomically;
 use super::record::Seal;
 use super::record::state;
 use super::sled_state;
@@ -53,10 +53,7 @@ pub enum RestoreError {
     Foreign(PathBuf),
     /// The file is corrupt.
     #[error("{} is corrupt: {cause}; use a different backup", .file.display())]
-    Damaged {
-        file: PathBuf,
-        cause: String,
-    },
+    Damaged { file: PathBuf, cause: String },
     /// A record cannot be decoded.
     #[error("cannot restore {}: {cause}; use the version that wrote it ({version}) or a newer one, \
          and the secret.key that was in use at backup time", .file.display())]
@@ -78,10 +75,7 @@ pub enum RestoreError {
     Folder(#[from] DataDirError),
     /// A write failed.
     #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .folder.display())]
-    Disk {
-        folder: PathBuf,
-        cause: String,
-    },
+    Disk { folder: PathBuf, cause: String },
 }
 
 /// Encodes state entries as a backup file.
@@ -161,7 +155,7 @@ pub struct Backup {
     pub version: String,
     pub state: State,
     entries: Vec<Entry>,
-    heard: Option<Time>,
+    pings_until: Option<Time>,
     /// The first history table, and the rest of the file.
     history: Option<(Table, Reader)>,
 }
@@ -209,7 +203,7 @@ pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
         version: head.version,
         state,
         entries,
-        heard: head.heard_ms.map(Time::from_millis),
+        pings_until: head.heard_ms.map(Time::from_millis),
         history: first_table.map(|table| (table, reader)),
     })
 }
@@ -270,10 +264,10 @@ impl Backup {
         // The state comes last, so that an interrupted restore cannot start without its history.
         if let Some((table, reader)) = self.history {
             let create = |at: &Path| restore_history(table, reader, &FjallTables::open(at)?);
-            make(&data.history(), create).map_err(disk)?;
+            create_atomically(&data.history(), create).map_err(disk)?;
         }
-        let writes = state::restored(self.entries, epoch, self.heard, &self.state);
-        make(&data.state(), |at| sled_state::create_of(at, writes)).map_err(disk)
+        let writes = state::restored(self.entries, epoch, self.pings_until, &self.state);
+        create_atomically(&data.state(), |at| sled_state::create_with(at, writes)).map_err(disk)
     }
 }
 

@@ -246,7 +246,7 @@ impl State {
     ///
     /// # Errors
     /// A decision state refers to an incident that is not stored.
-    pub(super) fn rejoin(&mut self, store: &'static str) -> Result<(), StoreError> {
+    pub(super) fn attach_open_incidents(&mut self, store: &'static str) -> Result<(), StoreError> {
         let monitors = self.durables.iter_mut();
         let monitors = monitors.map(|(id, durable)| (id, &mut durable.incidents.open));
         let heartbeats = self.heartbeat_durables.iter_mut();
@@ -256,14 +256,14 @@ impl State {
             let stored = self.incidents.get(&open.id);
             *open = stored
                 .cloned()
-                .ok_or_else(|| incident_gone(store, *monitor, open.id))?;
+                .ok_or_else(|| missing_incident_error(store, *monitor, open.id))?;
         }
         Ok(())
     }
 }
 
 /// The error for an open incident that is missing from the store.
-pub(super) fn incident_gone(
+pub(super) fn missing_incident_error(
     store: &'static str,
     monitor: MonitorId,
     incident: IncidentId,

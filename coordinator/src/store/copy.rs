@@ -8,8 +8,8 @@ use sha2::{Digest, Sha256};
 use super::disk_state::Tree;
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
-use super::open::make;
-use super::owner::caught;
+use super::open::create_atomically;
+use super::owner::catch_panic;
 use super::postgres::{PostgresTables, PostgresTree, Session};
 use super::record::state::{Write, commit_key, read_number};
 use super::tables::{END, Tables};
@@ -38,10 +38,10 @@ pub struct Contents {
 /// Replaces the contents of a database with those of a data directory whose stores are closed.
 /// Returns summaries of the source and the destination, in that order.
 pub fn into_database(dir: &DataDir, session: &Arc<Session>) -> Result<[Contents; 2], CopyError> {
-    let copied = caught(|| {
-        let (state, history) = of_folder(dir)?;
+    let copied = catch_panic(|| {
+        let (state, history) = open_directory(dir)?;
         // An earlier copy may have been interrupted.
-        let (leftover, tables) = of_database(session)?;
+        let (leftover, tables) = open_database(session)?;
         tables
             .all()
             .into_iter()
@@ -53,7 +53,7 @@ pub fn into_database(dir: &DataDir, session: &Arc<Session>) -> Result<[Contents;
         let removed = leftover.into_iter().map(|(key, _)| (key, None));
         PostgresTree(Arc::clone(session))
             .commit(removed.chain(writes(&state)).collect(), commit)?;
-        let copy = of_database(session)?;
+        let copy = open_database(session)?;
         Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
     });
     copied.map_err(|cause| CopyError(cause.to_string()))
@@ -62,29 +62,29 @@ pub fn into_database(dir: &DataDir, session: &Arc<Session>) -> Result<[Contents;
 /// Copies a database into an empty data directory. Returns summaries of the source and the
 /// destination, in that order.
 pub fn into_folder(session: &Arc<Session>, dir: &DataDir) -> Result<[Contents; 2], CopyError> {
-    let copied = caught(|| {
-        let (state, history) = of_database(session)?;
+    let copied = catch_panic(|| {
+        let (state, history) = open_database(session)?;
         dir.record_format()?;
-        make(&dir.history(), |at| {
+        create_atomically(&dir.history(), |at| {
             copy_history(&history, &FjallTables::open(at)?)
         })?;
-        make(&dir.state(), |at| {
-            sled_state::create_of(at, writes(&state).collect())
+        create_atomically(&dir.state(), |at| {
+            sled_state::create_with(at, writes(&state).collect())
         })?;
-        let copy = of_folder(dir)?;
+        let copy = open_directory(dir)?;
         Ok([contents(&state, &history)?, contents(&copy.0, &copy.1)?])
     });
     copied.map_err(|cause| CopyError(cause.to_string()))
 }
 
-fn of_folder(dir: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {
+fn open_directory(dir: &DataDir) -> Result<(Vec<Entry>, FjallTables), Cause> {
     Ok((
         sled_state::entries(&dir.state())?,
         FjallTables::open(&dir.history())?,
     ))
 }
 
-fn of_database(session: &Arc<Session>) -> Result<(Vec<Entry>, PostgresTables), Cause> {
+fn open_database(session: &Arc<Session>) -> Result<(Vec<Entry>, PostgresTables), Cause> {
     Ok((
         PostgresTree(Arc::clone(session)).entries()?,
         PostgresTables::open(Arc::clone(session))?,

@@ -18,10 +18,10 @@ use super::postgres::DatabaseUrl;
 use crate::{keys, provision};
 
 /// Identifies a data directory. Its first word is the data format of the embedded stores.
-const MARK: &str = "vigilmon.format";
+const FORMAT_FILE: &str = "vigilmon.format";
 /// The format marker of a directory without stores. Formats up to 13 always wrote it, and reject
 /// any other.
-const INITIAL_MARK: u32 = 1;
+const INITIAL_FORMAT: u32 = 1;
 /// Locked by the process that uses the directory.
 const LOCK: &str = "lock";
 /// Records the PostgreSQL database that holds the data. If this file exists, the embedded stores
@@ -70,9 +70,7 @@ pub enum DataDirError {
     /// Another process holds the lock.
     #[error("the data directory {} is in use by another process; stop that process, or choose \
          another directory with --data", .folder.display())]
-    InUse {
-        folder: PathBuf,
-    },
+    InUse { folder: PathBuf },
     /// The data was moved to PostgreSQL.
     #[error("the data in {} was moved to {database}; start with --store, or move it back with \
          `vigilmon-coordinator copy`. To use the old data in the directory instead, delete its \
@@ -114,7 +112,7 @@ impl DataDir {
             // storage engines take the modes of their files from the umask alone.
             umask(Mode::RWXG | Mode::RWXO);
         }
-        let mark = path.join(MARK);
+        let mark = path.join(FORMAT_FILE);
         if !mark.try_exists().map_err(unusable)? {
             adopt(&path, unusable)?;
         }
@@ -128,7 +126,7 @@ impl DataDir {
         let found = fs::read_to_string(&mark).map_err(unusable)?;
         // An interrupted first start can leave the file empty.
         let first_word = found.split_whitespace().next();
-        match first_word.map_or(Ok(INITIAL_MARK), str::parse) {
+        match first_word.map_or(Ok(INITIAL_FORMAT), str::parse) {
             Ok(format) if format <= FORMAT => Ok(Self { path, lock, format }),
             _ => Err(DataDirError::OtherFormat {
                 folder: path,
@@ -145,7 +143,7 @@ impl DataDir {
         }
         // Older versions print the first 20 characters in their error.
         let mark = format!("{FORMAT} (version {})\n", env!("CARGO_PKG_VERSION"));
-        files::replace(&self.path.join(MARK), mark.as_bytes(), 0o600)
+        files::replace(&self.path.join(FORMAT_FILE), mark.as_bytes(), 0o600)
     }
 
     /// The canonical path.
@@ -157,7 +155,7 @@ impl DataDir {
     /// Whether a directory has embedded stores. Does not create or lock anything.
     #[must_use]
     pub fn has_stores(path: &Path) -> bool {
-        path.join(MARK).exists() && path.join("state").exists()
+        path.join(FORMAT_FILE).exists() && path.join("state").exists()
     }
 
     /// Fails if the data was moved to PostgreSQL.
@@ -243,8 +241,8 @@ fn adopt(path: &Path, unusable: impl Fn(io::Error) -> DataDirError) -> Result<()
     let _ = fs::set_permissions(path, Permissions::from_mode(0o700));
     let write = || {
         fs::write(path.join(".gitignore"), "*\n")?;
-        fs::write(path.join(MARK), format!("{INITIAL_MARK}\n"))?;
-        File::open(path.join(MARK))?.sync_all()?;
+        fs::write(path.join(FORMAT_FILE), format!("{INITIAL_FORMAT}\n"))?;
+        File::open(path.join(FORMAT_FILE))?.sync_all()?;
         File::open(path)?.sync_all()
     };
     write().map_err(unusable)

@@ -67,7 +67,7 @@ pub(super) struct Writer {
 
 impl DiskState {
     /// Opens the store on a tree whose newest commit is `commit`.
-    pub(super) fn on(
+    pub(super) fn with_tree(
         tree: Box<dyn Tree>,
         commit: CommitNo,
         seal: Arc<dyn Seal>,
@@ -84,7 +84,7 @@ impl DiskState {
 
     /// All entries, including pending history records.
     pub(super) async fn records(&self) -> Result<Vec<Entry>, StoreError> {
-        self.owner.ask(Request::Load).await
+        self.owner.request(Request::Load).await
     }
 
     /// A shared counter with the number of the newest acknowledged commit.
@@ -102,38 +102,40 @@ impl DiskState {
 #[async_trait]
 impl StateStore for DiskState {
     async fn load(&self) -> Result<State, StoreError> {
-        let entries = self.owner.ask(Request::Load).await?;
+        let entries = self.owner.request(Request::Load).await?;
         let seal = Arc::clone(&self.seal);
         let read = move || read(entries.into_iter(), &*seal);
         let state = tokio::task::spawn_blocking(read).await;
-        let state = state.map_err(|e| self.owner.failure().note(e))??;
-        state.ok_or_else(|| self.owner.failure().note("its records are missing"))
+        let state = state.map_err(|e| self.owner.failure().record(e))??;
+        state.ok_or_else(|| self.owner.failure().record("its records are missing"))
     }
 
     async fn rows(&self) -> Result<Vec<Row>, StoreError> {
-        let entries = self.owner.ask(Request::Rows).await?;
+        let entries = self.owner.request(Request::Rows).await?;
         entries.iter().map(|(_, row)| read_record(row)).collect()
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {
-        let mut entries = self.owner.ask(Request::Load).await?;
+        let mut entries = self.owner.request(Request::Load).await?;
         entries.retain(|(key, _)| !is_pending(key));
         Ok(entries)
     }
 
     async fn commit(&self, changes: Vec<Change>) -> Result<CommitNo, StoreError> {
-        let writes = Writes::of(changes, &*self.seal);
+        let writes = Writes::new(changes, &*self.seal);
         self.owner
-            .ask(|reply| Request::Commit(Some(writes), reply))
+            .request(|reply| Request::Commit(Some(writes), reply))
             .await
     }
 
     async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError> {
-        self.owner.ask(|reply| Request::Pending(limit, reply)).await
+        self.owner
+            .request(|reply| Request::Pending(limit, reply))
+            .await
     }
 
     async fn size(&self) -> Result<u64, StoreError> {
-        self.owner.ask(Request::Size).await
+        self.owner.request(Request::Size).await
     }
 
     fn health(&self) -> &Health {
@@ -153,12 +155,12 @@ impl Engine for Writer {
         for request in group {
             match request {
                 Request::Commit(..) => {}
-                Request::Load(reply) => reply.answer(Ok(self.tree.entries()?)),
+                Request::Load(reply) => reply.send(Ok(self.tree.entries()?)),
                 Request::Rows(reply) => {
-                    reply.answer(Ok(self.tree.scan(&row_prefix(), usize::MAX)?))
+                    reply.send(Ok(self.tree.scan(&row_prefix(), usize::MAX)?))
                 }
-                Request::Pending(limit, reply) => reply.answer(self.pending(*limit)?),
-                Request::Size(reply) => reply.answer(Ok(self.tree.size()?)),
+                Request::Pending(limit, reply) => reply.send(self.pending(*limit)?),
+                Request::Size(reply) => reply.send(Ok(self.tree.size()?)),
             }
         }
         Ok(())
@@ -166,10 +168,10 @@ impl Engine for Writer {
 
     fn refuse(request: &mut Request, error: StoreError) {
         match request {
-            Request::Load(reply) | Request::Rows(reply) => reply.answer(Err(error)),
-            Request::Commit(_, reply) => reply.answer(Err(error)),
-            Request::Pending(_, reply) => reply.answer(Err(error)),
-            Request::Size(reply) => reply.answer(Err(error)),
+            Request::Load(reply) | Request::Rows(reply) => reply.send(Err(error)),
+            Request::Commit(_, reply) => reply.send(Err(error)),
+            Request::Pending(_, reply) => reply.send(Err(error)),
+            Request::Size(reply) => reply.send(Err(error)),
         }
     }
 
@@ -221,7 +223,12 @@ impl Writer {
         for request in group.iter_mut() {
             if let Request::Commit(request_writes, _) = request {
                 last = CommitNo(last.0 + 1);
-                writes.extend(request_writes.take().into_iter().flat_map(|request_writes| request_writes.numbered(last)));
+                writes.extend(
+                    request_writes
+                        .take()
+                        .into_iter()
+                        .flat_map(|request_writes| request_writes.numbered(last)),
+                );
             }
         }
         if last == self.commit {
@@ -234,7 +241,7 @@ impl Writer {
         for request in group {
             if let Request::Commit(_, reply) = request {
                 self.commit = CommitNo(self.commit.0 + 1);
-                reply.answer(Ok(self.commit));
+                reply.send(Ok(self.commit));
             }
         }
         Ok(())

@@ -73,14 +73,14 @@ impl Health {
 pub(super) struct Cause {
     text: String,
     /// The cause is disk space or permissions, not corrupt data.
-    pub(super) is_of_disk: bool,
+    pub(super) is_disk_error: bool,
 }
 
 impl Cause {
     pub(super) fn new(text: impl fmt::Display) -> Self {
         Self {
             text: text.to_string(),
-            is_of_disk: false,
+            is_disk_error: false,
         }
     }
 }
@@ -102,7 +102,7 @@ impl From<io::Error> for Cause {
         ];
         Self {
             text: error.to_string(),
-            is_of_disk: kinds.contains(&error.kind()),
+            is_disk_error: kinds.contains(&error.kind()),
         }
     }
 }

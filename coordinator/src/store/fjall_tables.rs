@@ -14,7 +14,7 @@ use fjall::config::{FilterPolicy, PartitioningPolicy};
 use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use super::error::Cause;
-use super::tables::{Put, Show, Table, Tables};
+use super::tables::{Put, Table, Tables, Visitor};
 
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
@@ -59,7 +59,7 @@ pub(super) struct FjallTables {
     open: Mutex<BTreeMap<Table, Keyspace>>,
 }
 
-fn text(error: fjall::Error) -> Cause {
+fn to_cause(error: fjall::Error) -> Cause {
     match error {
         fjall::Error::Io(e) | fjall::Error::Storage(fjall::LsmError::Io(e)) => e.into(),
         fjall::Error::Storage(e) => Cause::new(format!("{e:?}")),
@@ -78,7 +78,7 @@ impl FjallTables {
             .journal_compression(CompressionType::None)
             .worker_threads(WORKERS)
             .open()
-            .map_err(text)?;
+            .map_err(to_cause)?;
         let tables = Self {
             db,
             open: Mutex::default(),
@@ -119,7 +119,7 @@ impl FjallTables {
             return Ok(keyspace.clone());
         }
         let keyspace = self.db.keyspace(&table.name(), || table.options());
-        let keyspace = keyspace.map_err(text)?;
+        let keyspace = keyspace.map_err(to_cause)?;
         open.insert(table, keyspace.clone());
         Ok(keyspace)
     }
@@ -145,11 +145,11 @@ impl Tables for FjallTables {
             }
             last = Some((table, keyspace));
         }
-        batch.commit().map_err(text)
+        batch.commit().map_err(to_cause)
     }
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
-        let value = self.table(table)?.get(key).map_err(text)?;
+        let value = self.table(table)?.get(key).map_err(to_cause)?;
         Ok(value.map(|v| v.to_vec()))
     }
 
@@ -158,7 +158,7 @@ impl Tables for FjallTables {
         table: Table,
         (from, to): (&[u8], &[u8]),
         is_reverse: bool,
-        show: &mut Show<'_>,
+        show: &mut Visitor<'_>,
     ) -> Result<(), Cause> {
         let bounds = (Bound::Included(from), Bound::Excluded(to));
         let mut entries = self.table(table)?.range::<&[u8], _>(bounds);
@@ -168,7 +168,7 @@ impl Tables for FjallTables {
                 false => entries.next(),
             };
             let Some(entry) = entry else { return Ok(()) };
-            let (key, value) = entry.into_inner().map_err(text)?;
+            let (key, value) = entry.into_inner().map_err(to_cause)?;
             if show(&key, &value)?.is_break() {
                 return Ok(());
             }
@@ -177,7 +177,10 @@ impl Tables for FjallTables {
 
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause> {
         let last = self.table(table)?.last_key_value();
-        let key = last.map(|entry| entry.key()).transpose().map_err(text)?;
+        let key = last
+            .map(|entry| entry.key())
+            .transpose()
+            .map_err(to_cause)?;
         Ok(key.map(|key| key.to_vec()))
     }
 
@@ -187,12 +190,12 @@ impl Tables for FjallTables {
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
         match self.handles().remove(&table) {
-            Some(keyspace) => self.db.delete_keyspace(keyspace).map_err(text),
+            Some(keyspace) => self.db.delete_keyspace(keyspace).map_err(to_cause),
             None => Ok(()),
         }
     }
 
     fn size(&self) -> Result<u64, Cause> {
-        self.db.disk_space().map_err(text)
+        self.db.disk_space().map_err(to_cause)
     }
 }

@@ -81,7 +81,7 @@ pub struct StoredPing {
 }
 
 /// The index of a ping in its heartbeat's ring buffer.
-pub(super) fn ping_place(ping: &Ping) -> u8 {
+pub(super) fn ring_index(ping: &Ping) -> u8 {
     u8::try_from(ping.n % PINGS_KEPT as u64).expect("fewer than 256 are kept")
 }
 
@@ -111,7 +111,7 @@ impl ResultQuery {
     }
 
     /// Whether a result matches the query, ignoring the limit.
-    pub(super) fn takes(&self, found: &RegionResult) -> bool {
+    pub(super) fn matches(&self, found: &RegionResult) -> bool {
         found.result.monitor == self.monitor
             && (self.from..self.to).contains(&found.result.started)
             && self.region.as_ref().is_none_or(|r| *r == found.region)
@@ -143,7 +143,7 @@ const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
 /// The time by which a mark is indexed, normally its end. A `Running` mark is rewritten every
 /// minute with a later end, so it is indexed by its start.
-pub(super) fn kept_under(mark: &Mark) -> Time {
+pub(super) fn index_time(mark: &Mark) -> Time {
     match mark.what {
         Marked::Running => mark.from,
         Marked::Unjudged(_) | Marked::Down(..) => mark.to.unwrap_or(Time::FAR_FUTURE),
@@ -188,7 +188,7 @@ pub enum HistoryRecord {
 impl HistoryRecord {
     /// Assigns events and audit entries their commit position, which orders records with the same
     /// timestamp.
-    pub(super) fn placed(mut self, id: PendingId) -> Self {
+    pub(super) fn with_position(mut self, id: PendingId) -> Self {
         match &mut self {
             Self::Event(event) => event.cursor = id,
             Self::Audit(entry) => entry.place = id,
@@ -407,7 +407,7 @@ pub struct AssignmentSpan {
 
 impl AssignmentSpan {
     /// Whether the span overlaps `from..to`.
-    pub(super) fn touches(&self, from: Time, to: Time) -> bool {
+    pub(super) fn overlaps(&self, from: Time, to: Time) -> bool {
         self.from < to && self.until.is_none_or(|until| until > from)
     }
 }

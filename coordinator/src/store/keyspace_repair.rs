@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::error::Cause;
-use super::owner::caught;
+use super::owner::catch_panic;
 
 /// Starts with the number of the manifest, as a little-endian `u64`.
 const CURRENT: &str = "current";
@@ -89,14 +89,14 @@ impl Broken {
 /// Opens the keyspace, or creates it. Only faults of the disk are errors.
 fn opens(directory: &Path) -> Result<bool, Cause> {
     let config = lsm_tree::Config::new(directory, Default::default(), Default::default());
-    let opened = caught(|| {
+    let opened = catch_panic(|| {
         config.open().map_err(|error| match error {
             lsm_tree::Error::Io(error) => error.into(),
             other => Cause::new(other),
         })
     });
     match opened {
-        Err(cause) if cause.is_of_disk => Err(cause),
+        Err(cause) if cause.is_disk_error => Err(cause),
         other => Ok(other.is_ok()),
     }
 }

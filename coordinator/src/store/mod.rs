@@ -449,7 +449,7 @@ impl Stores {
             moved += pending.len();
             let (ids, records): (Vec<_>, Vec<_>) = pending
                 .into_iter()
-                .map(|p| (p.id, p.record.placed(p.id)))
+                .map(|p| (p.id, p.record.with_position(p.id)))
                 .unzip();
             self.history.record(records).await?;
             let settled = ids.into_iter().map(Change::Settled).collect();
@@ -482,7 +482,7 @@ impl Stores {
     ) -> Result<Vec<AuditEntry>, StoreError> {
         // Read pending records first, so that a concurrent move causes a duplicate, not a gap.
         let pending = self.state.pending(usize::MAX).await?;
-        let entry = |p: PendingRecord| match p.record.placed(p.id) {
+        let entry = |p: PendingRecord| match p.record.with_position(p.id) {
             HistoryRecord::Audit(entry) if entry.project == project => Some(entry),
             _ => None,
         };
@@ -510,7 +510,7 @@ impl Stores {
         // Read pending records first, so that a concurrent move causes a duplicate, not a gap.
         let pending = self.state.pending(usize::MAX).await?;
         let mut all = self.history.events(after, limit).await?;
-        let event = |p: PendingRecord| match p.record.placed(p.id) {
+        let event = |p: PendingRecord| match p.record.with_position(p.id) {
             HistoryRecord::Event(event) => Some(event),
             _ => None,
         };

@@ -16,7 +16,7 @@ use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
-use super::owner::{Failure, caught};
+use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
 use super::{DiskState, Entry, HistoryStore, State, StateStore, StoreError, Stores};
@@ -115,7 +115,7 @@ pub struct Opened {
 /// A store is corrupt or was written by another version, or the disk is full.
 pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<Opened, OpenError> {
     let path = data.state();
-    let of_state = |cause: Cause| refused(data, "state", &path, &cause);
+    let of_state = |cause: Cause| open_error(data, "state", &path, &cause);
     let copy = path.with_extension("opening");
     finish_replacing(&path).map_err(of_state)?;
     if !path.exists() && copy.exists() {
@@ -127,7 +127,7 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
             return Err(of_state(Cause::new(reason)));
         }
         let create = |dir: &Path| sled_state::create(dir, fresh);
-        make(&path, create).map_err(of_state)?;
+        create_atomically(&path, create).map_err(of_state)?;
     }
     // Opening repairs apparent torn writes. Keep a copy to restore if the store proves corrupt.
     copy_files(&path, &copy)
@@ -143,7 +143,7 @@ pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<O
         Err(error) => Err(error),
     };
     match &opened {
-        Err(OpenError::Damaged { store: "state", .. }) => put_back(&copy, &path),
+        Err(OpenError::Damaged { store: "state", .. }) => restore_copy(&copy, &path),
         _ => fs::remove_dir_all(&copy).map_err(Cause::from),
     }
     .map_err(of_state)?;
@@ -167,14 +167,14 @@ pub async fn open_allowing_missing_history(
         opened => return opened,
     }
     let path = data.state();
-    let failed = |error: StoreError| refused(data, "state", &path, &Cause::new(error));
+    let failed = |error: StoreError| open_error(data, "state", &path, &Cause::new(error));
     let (store, state, _) = open_state(data, Arc::clone(&seal)).await?;
     let entries = store.export().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
     let writes = restored(entries, fresh, None, &state).into_iter();
     let records = writes.filter_map(|(key, value)| Some((key, value?)));
-    replace(&path, records.collect()).map_err(|cause| refused(data, "state", &path, &cause))?;
+    replace(&path, records.collect()).map_err(|cause| open_error(data, "state", &path, &cause))?;
     tracing::warn!(
         directory = %data.history().display(),
         "the history store is missing; starting with an empty history"
@@ -189,8 +189,8 @@ pub(crate) async fn recover(
     fresh: Epoch,
     seal: Arc<dyn Seal>,
 ) -> Result<(), OpenError> {
-    let of_state = |cause: Cause| refused(data, "state", &data.state(), &cause);
-    let of_history = |cause: Cause| refused(data, "history", &data.history(), &cause);
+    let of_state = |cause: Cause| open_error(data, "state", &data.state(), &cause);
+    let of_history = |cause: Cause| open_error(data, "history", &data.history(), &cause);
     let state_failed = |error: StoreError| of_state(Cause::new(error));
     let history_failed = |error: StoreError| of_history(Cause::new(error));
     match open(data, fresh, Arc::clone(&seal)).await {
@@ -202,7 +202,8 @@ pub(crate) async fn recover(
     }
     let originals = data.path().join(ORIGINALS).join(fresh.to_string());
     copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
-    let history = caught(|| repair_history(&data.history(), &originals)).map_err(of_history)?;
+    let history =
+        catch_panic(|| repair_history(&data.history(), &originals)).map_err(of_history)?;
     let (store, state, _) = open_state(data, seal).await?;
     let mut records = store.records().await.map_err(state_failed)?;
     store.close().await.map_err(state_failed)?;
@@ -234,7 +235,11 @@ fn repair_history(path: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
             "history table repaired; it may lack entries"
         );
     }
-    DiskHistory::on(Arc::new(tables), None, Failure::of("history", path))
+    DiskHistory::with_tables(
+        Arc::new(tables),
+        None,
+        Failure::in_directory("history", path),
+    )
 }
 
 /// Opens the state store, first rewriting it if any value exceeds the current size limit. The state
@@ -245,7 +250,7 @@ async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, S
         return Ok((store, state));
     }
     let path = data.state();
-    let failed = |error: StoreError| refused(data, "state", &path, &Cause::new(error));
+    let failed = |error: StoreError| open_error(data, "state", &path, &Cause::new(error));
     let records = store.records().await.map_err(failed)?;
     store.close().await.map_err(failed)?;
     drop(store);
@@ -263,8 +268,9 @@ async fn open_state(
     seal: Arc<dyn Seal>,
 ) -> Result<(DiskState, State, bool), OpenError> {
     let path = data.state();
-    let damaged = |cause: Cause| refused(data, "state", &path, &cause);
-    let (store, has_large_values) = caught(|| sled_state::open(&path, seal)).map_err(damaged)?;
+    let damaged = |cause: Cause| open_error(data, "state", &path, &cause);
+    let (store, has_large_values) =
+        catch_panic(|| sled_state::open(&path, seal)).map_err(damaged)?;
     let loaded = store.load().await;
     if loaded.is_err() {
         // Report the load error, even if closing fails too.
@@ -278,19 +284,15 @@ async fn open_state(
 }
 
 fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
-    let open = || caught(|| FjallTables::open(dir));
-    dir
-        .try_exists()?
-        .then(open)
-        .transpose()
-        .map_err(|cause| {
-            let broken = keyspace_repair::find(dir).unwrap_or_default();
-            let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
-            match cause.is_of_disk || problems.is_empty() {
-                true => cause,
-                false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
-            }
-        })
+    let open = || catch_panic(|| FjallTables::open(dir));
+    dir.try_exists()?.then(open).transpose().map_err(|cause| {
+        let broken = keyspace_repair::find(dir).unwrap_or_default();
+        let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
+        match cause.is_disk_error || problems.is_empty() {
+            true => cause,
+            false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
+        }
+    })
 }
 
 /// The number of the last ping that the state reflects.
@@ -306,14 +308,14 @@ async fn open_history(
     state: State,
 ) -> Result<Opened, OpenError> {
     let path = data.history();
-    let history_error = |cause: Cause| refused(data, "history", &path, &cause);
+    let history_error = |cause: Cause| open_error(data, "history", &path, &cause);
     let pinged = last_applied_ping(&state);
     let tables = match existing.map_err(history_error)? {
         Some(tables) => tables,
         // A new or restored state refers to no history yet.
         None if state.applied.0 == 0 && pinged == 0 => {
-            make(&path, DiskHistory::create).map_err(history_error)?;
-            caught(|| FjallTables::open(&path)).map_err(history_error)?
+            create_atomically(&path, DiskHistory::create).map_err(history_error)?;
+            catch_panic(|| FjallTables::open(&path)).map_err(history_error)?
         }
         None => {
             let _ = state_store.close().await;
@@ -326,8 +328,9 @@ async fn open_history(
         written: committed.load(Ordering::Acquire),
         committed,
     };
-    let failure = Failure::of("history", &path);
-    let history = caught(|| DiskHistory::on(Arc::new(tables), Some(witness), failure));
+    let failure = Failure::in_directory("history", &path);
+    let history =
+        catch_panic(|| DiskHistory::with_tables(Arc::new(tables), Some(witness), failure));
     let history = history.map_err(history_error)?;
     let witnessed = history.witnessed(state.epoch).map_err(history_error)?;
     let stores = Stores::new(Arc::new(state_store), Arc::new(history));
@@ -345,7 +348,7 @@ async fn open_history(
         let cause = format!(
             "{INCOMPLETE}it ends at {unit} {last}, expected {expected} ({missing} missing)"
         );
-        refused(data, store, &data.path().join(store), &Cause::new(cause))
+        open_error(data, store, &data.path().join(store), &Cause::new(cause))
     });
     match lost {
         None => Ok(Opened { stores, state }),
@@ -356,9 +359,9 @@ async fn open_history(
     }
 }
 
-fn refused(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
+fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
     let (dir, text) = (dir.to_owned(), cause.to_string());
-    if cause.is_of_disk {
+    if cause.is_disk_error {
         return OpenError::Disk {
             store,
             folder: dir,
@@ -375,7 +378,7 @@ fn refused(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> Op
 }
 
 /// Creates a store in a temporary directory, and renames it when it is complete.
-pub(super) fn make(
+pub(super) fn create_atomically(
     dir: &Path,
     create: impl FnOnce(&Path) -> Result<(), Cause>,
 ) -> Result<(), Cause> {
@@ -383,7 +386,7 @@ pub(super) fn make(
     if unfinished.exists() {
         fs::remove_dir_all(&unfinished)?;
     }
-    caught(|| create(&unfinished))?;
+    catch_panic(|| create(&unfinished))?;
     // Storage engines sync their logs, but not all their other files.
     sync_files(&unfinished)?;
     fs::rename(&unfinished, dir)?;
@@ -419,7 +422,7 @@ fn replace(path: &Path, records: Vec<Entry>) -> Result<(), Cause> {
     let [new_store, old_store] = replacement(path);
     let writes = records.into_iter().map(|(key, value)| (key, Some(value)));
     let writes = writes.collect();
-    make(&new_store, |dir| sled_state::create_of(dir, writes))?;
+    create_atomically(&new_store, |dir| sled_state::create_with(dir, writes))?;
     fs::rename(path, &old_store)?;
     finish_replacing(path).inspect_err(|_| {
         if !path.exists() {
@@ -466,7 +469,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), Cause> {
 }
 
 /// Replaces the store with the copy made before opening it.
-fn put_back(copy: &Path, path: &Path) -> Result<(), Cause> {
+fn restore_copy(copy: &Path, path: &Path) -> Result<(), Cause> {
     sync_files(copy)?;
     fs::remove_dir_all(path)?;
     Ok(fs::rename(copy, path)?)

@@ -42,12 +42,12 @@ pub(super) struct Reply<T>(Option<oneshot::Sender<Result<T, StoreError>>>);
 impl<T> Reply<T> {
     /// A reply without a receiver.
     #[cfg(test)]
-    pub(super) fn unheard() -> Self {
+    pub(super) fn detached() -> Self {
         Self(None)
     }
 
     /// Sends the reply unless one was already sent. A dropped receiver is ignored.
-    pub(super) fn answer(&mut self, response: Result<T, StoreError>) {
+    pub(super) fn send(&mut self, response: Result<T, StoreError>) {
         if let Some(sender) = self.0.take() {
             let _ = sender.send(response);
         }
@@ -76,7 +76,7 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    pub(super) fn of(store: &'static str, folder: &Path) -> Self {
+    pub(super) fn in_directory(store: &'static str, folder: &Path) -> Self {
         Self {
             store,
             folder: Some(folder.display().to_string()),
@@ -97,7 +97,7 @@ impl Failure {
     }
 
     /// Records a failure, and returns the first one recorded.
-    pub(super) fn note(&self, cause: impl fmt::Display) -> StoreError {
+    pub(super) fn record(&self, cause: impl fmt::Display) -> StoreError {
         let Some(folder) = &self.folder else {
             // This is logged later, as the reason for the end of the leadership term.
             return self.health.fail(StoreError::Database(cause.to_string()));
@@ -136,7 +136,7 @@ impl<E: Engine> Owner<E> {
     }
 
     /// Sends a request to the engine and waits for the reply.
-    pub(super) async fn ask<T>(
+    pub(super) async fn request<T>(
         &self,
         request: impl FnOnce(Reply<T>) -> E::Request,
     ) -> Result<T, StoreError> {
@@ -145,7 +145,9 @@ impl<E: Engine> Owner<E> {
         let request = Message::Request(request(Reply(Some(reply))));
         let sent = self.queue.send(request).await;
         sent.map_err(|_| self.failure.closed())?;
-        response.await.unwrap_or_else(|_| Err(self.failure.closed()))
+        response
+            .await
+            .unwrap_or_else(|_| Err(self.failure.closed()))
     }
 
     pub(super) fn failure(&self) -> &Failure {
@@ -158,7 +160,9 @@ impl<E: Engine> Owner<E> {
         if self.queue.send(Message::Close(reply)).await.is_err() {
             return Ok(());
         }
-        let closed = response.await.unwrap_or_else(|_| Err(self.failure.closed()));
+        let closed = response
+            .await
+            .unwrap_or_else(|_| Err(self.failure.closed()));
         let thread = self
             .thread
             .lock()
@@ -203,11 +207,11 @@ fn run<E: Engine>(engine: E, mut requests: mpsc::Receiver<Message<E::Request>>, 
 /// Handles a group. A failed engine is dropped, because its state can no longer be trusted.
 fn serve<E: Engine>(engine: &mut Option<E>, group: &mut Vec<E::Request>, failure: &Failure) {
     if let Some(alive) = engine.as_mut().filter(|_| !group.is_empty()) {
-        let served = caught(|| alive.serve(group));
+        let served = catch_panic(|| alive.serve(group));
         if let Err(cause) = served {
-            failure.note(cause);
+            failure.record(cause);
             if let Some(failed) = engine.take() {
-                let _ = caught(move || {
+                let _ = catch_panic(move || {
                     drop(failed);
                     Ok(())
                 });
@@ -222,8 +226,8 @@ fn serve<E: Engine>(engine: &mut Option<E>, group: &mut Vec<E::Request>, failure
 
 fn close<E: Engine>(engine: Option<E>, failure: &Failure) -> Result<(), StoreError> {
     if let Some(mut engine) = engine {
-        let closed = caught(move || engine.close());
-        closed.map_err(|cause| failure.note(cause))?;
+        let closed = catch_panic(move || engine.close());
+        closed.map_err(|cause| failure.record(cause))?;
     }
     failure.health.check()?;
     Ok(())
@@ -235,7 +239,7 @@ thread_local! {
 }
 
 /// Runs storage engine code and converts a panic into an error.
-pub(super) fn caught<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cause> {
+pub(super) fn catch_panic<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cause> {
     static QUIET: Once = Once::new();
     QUIET.call_once(|| {
         let loud = panic::take_hook();

@@ -29,7 +29,7 @@ use vigilmon_common::id::Epoch;
 
 use super::disk_state::{DiskState, Tree};
 use super::error::Cause;
-use super::owner::{Failure, caught};
+use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{Write, commit_key, first_write, read_number};
 use super::{CommitNo, Entry};
@@ -62,11 +62,11 @@ struct Sled {
 
 /// Creates an empty store.
 pub(super) fn create(dir: &Path, epoch: Epoch) -> Result<(), Cause> {
-    create_of(dir, vec![first_write(epoch)])
+    create_with(dir, vec![first_write(epoch)])
 }
 
 /// Creates a store with the given contents.
-pub(super) fn create_of(dir: &Path, writes: Vec<Write>) -> Result<(), Cause> {
+pub(super) fn create_with(dir: &Path, writes: Vec<Write>) -> Result<(), Cause> {
     let mut sled = Sled::open(dir)?;
     sled.write(writes)?;
     sled.close()
@@ -85,7 +85,7 @@ pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool),
             fs::remove_file(path)?;
         }
     }
-    let sled = caught(|| Sled::open(dir))?;
+    let sled = catch_panic(|| Sled::open(dir))?;
     let (epoch_key, _) = first_write(Epoch::from_bytes([0; 16]));
     if sled.get(&epoch_key)?.is_none() {
         return Err(Cause::new("its records are missing"));
@@ -93,7 +93,12 @@ pub(super) fn open(dir: &Path, seal: Arc<dyn Seal>) -> Result<(DiskState, bool),
     let commit = sled.get(&commit_key())?.map(|value| read_number(&value));
     let commit = CommitNo(commit.transpose().map_err(Cause::new)?.unwrap_or(0));
     let has_large_values = sled.has_large;
-    let state = DiskState::on(Box::new(sled), commit, seal, Failure::of("state", dir))?;
+    let state = DiskState::with_tree(
+        Box::new(sled),
+        commit,
+        seal,
+        Failure::in_directory("state", dir),
+    )?;
     Ok((state, has_large_values))
 }
 
@@ -248,7 +253,9 @@ impl Sled {
     /// Reassembles a record from its parts, given the first.
     fn join(&self, key: &[u8], head: &[u8]) -> Result<Vec<u8>, Cause> {
         let missing_part = || Cause::new("part of a record is missing");
-        let (count, first) = head.split_first_chunk::<COUNT_LEN>().ok_or_else(missing_part)?;
+        let (count, first) = head
+            .split_first_chunk::<COUNT_LEN>()
+            .ok_or_else(missing_part)?;
         let mut value = first.to_vec();
         for n in 0..u16::from_be_bytes(*count) {
             let part = self.db.get(part_key(key, n)).map_err(cause)?;
@@ -320,14 +327,14 @@ mod tests {
         for expected in 1..=3 {
             let commit = |n| {
                 let changes = vec![Change::SetRevision(n)];
-                Request::Commit(Some(Writes::of(changes, &Plain)), Reply::unheard())
+                Request::Commit(Some(Writes::new(changes, &Plain)), Reply::detached())
             };
             let mut group: Vec<_> = (0..100).map(commit).collect();
             sled.serve(&mut group).unwrap();
             assert_eq!(syncs.load(Ordering::Acquire), expected);
             assert_eq!(sled.commit, CommitNo(expected * 100));
         }
-        sled.serve(&mut [Request::Size(Reply::unheard())]).unwrap();
+        sled.serve(&mut [Request::Size(Reply::detached())]).unwrap();
         assert_eq!(syncs.load(Ordering::Acquire), 3, "reading needs none");
     }
 
@@ -344,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn large_neighbours_leave_no_files_beside_the_log() {
+    fn adjacent_large_records_create_no_blob_files() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path().join("state");
         let mut sled = Sled::open(&dir).unwrap();

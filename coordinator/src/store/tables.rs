@@ -96,7 +96,7 @@ pub(super) type Put = (Table, Vec<u8>, Option<Vec<u8>>);
 pub(super) const END: &[u8] = &[u8::MAX; 64];
 
 /// Receives each key and value of a scan, and returns whether to continue.
-pub(super) type Show<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause> + 'a;
+pub(super) type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause> + 'a;
 
 /// A storage engine. All calls block.
 pub(super) trait Tables: Send + Sync {
@@ -112,7 +112,7 @@ pub(super) trait Tables: Send + Sync {
         table: Table,
         range: (&[u8], &[u8]),
         is_reverse: bool,
-        visitor: &mut Show<'_>,
+        visitor: &mut Visitor<'_>,
     ) -> Result<(), Cause>;
 
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause>;

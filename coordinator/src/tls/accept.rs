@@ -21,7 +21,7 @@ use crate::listener::{ConnectionLimit, Evictable, LimitedListener, Listener, Slo
 /// The maximum number of connections that are in their handshake or waiting to be queued for the
 /// server. Further connections wait in the listen backlog.
 const HANDSHAKES_MAX: usize = 256;
-const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The capacity of the queue of established connections.
 const ACCEPTED_MAX: usize = 64;
 
@@ -137,7 +137,7 @@ fn spawn_loop<S: Send + 'static>(
             let (acceptor, sender) = (acceptor.clone(), sender.clone());
             inner.spawn("TLS handshake", Policy::BestEffort, async move {
                 let _ = stream.set_nodelay(true);
-                let handshake = tokio::time::timeout(HANDSHAKE_PATIENCE, acceptor.accept(stream));
+                let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
                 let stream = tokio::select! {
                     result = handshake => result.ok().and_then(Result::ok),
                     () = slot.evicted() => None,

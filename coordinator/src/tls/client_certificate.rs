@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_another_certificate_is_noticed() {
+    fn a_mismatched_key_is_rejected() {
         let ((certificate, key), (_, other)) = (made(), made());
         let with = |key: String| ClientCertificate {
             certificate: certificate.clone(),

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_coordinator_that_listens_everywhere_names_every_address_of_the_machine() {
+    fn a_wildcard_listener_includes_every_address_of_the_host() {
         let url = Url::parse("https://status.example.org").unwrap();
         let configured = ["203.0.113.5".to_owned()];
         let names = server_names("0.0.0.0:8441".parse().unwrap(), &url, &configured);

@@ -139,12 +139,12 @@ impl Certificate {
 
 /// A server's certificate resolver. Clones share their certificates.
 #[derive(Clone, Debug)]
-pub struct ServerTls(Arc<Both>);
+pub struct ServerTls(Arc<Certificates>);
 
 #[derive(Debug)]
-struct Both {
-    own: Option<Certificate>,
-    given: ArcSwap<Option<Certificate>>,
+struct Certificates {
+    built_in: Option<Certificate>,
+    custom: ArcSwap<Option<Certificate>>,
 }
 
 impl ServerTls {
@@ -153,12 +153,12 @@ impl ServerTls {
     #[must_use]
     pub fn new(built_in: Option<Certificate>, custom: Option<Certificate>) -> Self {
         let custom = ArcSwap::from_pointee(custom);
-        Self(Arc::new(Both { own: built_in, given: custom }))
+        Self(Arc::new(Certificates { built_in, custom }))
     }
 
     /// Replaces the operator's certificate for new connections.
     pub fn change(&self, custom: Option<Certificate>) {
-        self.0.given.store(Arc::new(custom));
+        self.0.custom.store(Arc::new(custom));
     }
 
     /// The server configuration for gRPC. It allows only TLS 1.3, because both ends are Vigilmon.
@@ -192,12 +192,13 @@ impl ServerTls {
     }
 
     fn choose(&self, name: Option<&str>) -> Option<Certificate> {
-        let custom = self.0.given.load();
-        let Some(built_in) = &self.0.own else {
+        let custom = self.0.custom.load();
+        let Some(built_in) = &self.0.built_in else {
             return custom.as_ref().clone();
         };
         let requested = name.filter(|name| *name != SERVER_NAME);
-        let matching = requested.and_then(|name| custom.as_ref().clone().filter(|custom| custom.is_for(name)));
+        let matching =
+            requested.and_then(|name| custom.as_ref().clone().filter(|custom| custom.is_for(name)));
         Some(matching.unwrap_or_else(|| built_in.clone()))
     }
 }
@@ -225,11 +226,11 @@ mod tests {
 
     fn is_own(shown: &ServerTls, name: Option<&str>) -> bool {
         let chosen = shown.choose(name).unwrap();
-        Arc::ptr_eq(&chosen.0, &shown.0.own.as_ref().unwrap().0)
+        Arc::ptr_eq(&chosen.0, &shown.0.built_in.as_ref().unwrap().0)
     }
 
     #[test]
-    fn the_operators_certificate_is_shown_for_its_names_and_the_own_one_for_others() {
+    fn sni_selects_between_the_custom_and_the_built_in_certificate() {
         let shown = ServerTls::new(
             Some(certificate("localhost")),
             Some(certificate("*.example.org")),
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_do_not_fit_are_named() {
+    fn the_error_for_a_mismatched_pair_lists_both_files() {
         let folder = tempfile::tempdir().unwrap();
         let [cert, key, other] =
             ["cert.pem", "key.pem", "other.pem"].map(|f| folder.path().join(f));

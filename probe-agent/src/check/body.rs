@@ -18,14 +18,14 @@ pub(super) const ACCEPTED: &str = "gzip,deflate";
 const DECODERS_MAX: usize = 3;
 /// The initial buffer size for a body with several chunks, and the output increment for `deflate`,
 /// in bytes.
-const ROOM: usize = 16 * 1024;
+const BUFFER_SIZE: usize = 16 * 1024;
 
 /// The decoded body received so far.
 #[derive(Debug)]
 pub(super) struct Body {
     /// The only chunk so far. Most responses have just one, which needs no copy.
     first: Bytes,
-    whole: Vec<u8>,
+    buffer: Vec<u8>,
     /// In decoding order.
     decoders: Vec<Decoder>,
     max: usize,
@@ -49,7 +49,7 @@ impl Body {
     pub(super) fn identity(max: usize) -> Self {
         Self {
             first: Bytes::new(),
-            whole: Vec::new(),
+            buffer: Vec::new(),
             decoders: Vec::new(),
             max,
             truncated: false,
@@ -67,7 +67,7 @@ impl Body {
             self.first = chunk;
             return Ok(());
         }
-        if self.whole.is_empty() {
+        if self.buffer.is_empty() {
             let first = std::mem::take(&mut self.first);
             self.append(&first);
         }
@@ -76,23 +76,23 @@ impl Body {
     }
 
     fn append(&mut self, chunk: &[u8]) {
-        let kept = chunk.len().min(self.max - self.whole.len());
+        let kept = chunk.len().min(self.max - self.buffer.len());
         self.truncated |= kept < chunk.len();
-        let length = self.whole.len() + kept;
-        if length > self.whole.capacity() {
+        let length = self.buffer.len() + kept;
+        if length > self.buffer.capacity() {
             // Double the capacity, up to the limit.
-            let capacity = length.max(2 * self.whole.capacity()).max(ROOM);
-            let more = capacity.min(self.max) - self.whole.len();
-            self.whole.reserve_exact(more);
+            let capacity = length.max(2 * self.buffer.capacity()).max(BUFFER_SIZE);
+            let more = capacity.min(self.max) - self.buffer.len();
+            self.buffer.reserve_exact(more);
         }
-        self.whole.extend_from_slice(&chunk[..kept]);
+        self.buffer.extend_from_slice(&chunk[..kept]);
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
-        if self.whole.is_empty() {
+        if self.buffer.is_empty() {
             &self.first
         } else {
-            &self.whole
+            &self.buffer
         }
     }
 
@@ -114,10 +114,10 @@ impl Body {
 
     /// Returns the body without copying it.
     pub(super) fn into_bytes(self) -> Bytes {
-        if self.whole.is_empty() {
+        if self.buffer.is_empty() {
             self.first
         } else {
-            self.whole.into()
+            self.buffer.into()
         }
     }
 }
@@ -247,7 +247,7 @@ fn gunzip(
 fn inflate(state: &mut Decompress, mut input: &[u8], limit: usize) -> io::Result<(Vec<u8>, bool)> {
     let mut output = Vec::new();
     while output.len() < limit {
-        output.reserve(ROOM);
+        output.reserve(BUFFER_SIZE);
         let before = (state.total_in(), output.len());
         let status = state.decompress_vec(input, &mut output, FlushDecompress::None)?;
         let consumed = usize::try_from(state.total_in() - before.0).unwrap_or(input.len());

@@ -156,7 +156,8 @@ async fn resolve(
             let (resolver, policy) = (&checker.resolver, &checker.addresses);
             let found = match route.resolver {
                 Some(server) => {
-                    Box::pin(resolver.resolve_through(server, policy, name, family, time_limit)).await
+                    Box::pin(resolver.resolve_through(server, policy, name, family, time_limit))
+                        .await
                 }
                 None if policy.is_public_only() => {
                     Box::pin(resolver.resolve_public(name, family, time_limit)).await
@@ -192,7 +193,8 @@ pub(super) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<
     match first_denied {
         Some(denied) if allowed.is_empty() => {
             let text = format!("{denied}, which this agent is not allowed to connect to");
-            Err(Failure::ours(ReasonCode::AddressDenied, text).with_hint(policy.remedy(&denied)))
+            Err(Failure::inconclusive(ReasonCode::AddressDenied, text)
+                .with_hint(policy.remedy(&denied)))
         }
         _ if allowed.is_empty() => {
             Err(Failure::down(ReasonCode::DnsFailure, "no IP address found"))
@@ -254,7 +256,7 @@ where
             Some(Ok(connected)) => return Ok(connected),
             // This address may be the only one that works, so a timeout of the others would prove nothing.
             Some(Err(failure)) if lacks_descriptors(&failure) => return Err(failure),
-            Some(Err(failure)) => worst = Some(telling(worst, failure)),
+            Some(Err(failure)) => worst = Some(more_significant(worst, failure)),
             None => {}
         }
         match waiting.pop_front() {
@@ -269,7 +271,7 @@ where
 }
 
 /// The more significant of two failures, or the earlier one in a tie.
-fn telling(earlier: Option<Failure>, later: Failure) -> Failure {
+fn more_significant(earlier: Option<Failure>, later: Failure) -> Failure {
     // A missing route defers to the other family's result. Other agent faults, such as exhausted
     // descriptors or ports, override any result.
     let weight = |failure: &Failure| match &failure.outcome {

@@ -29,7 +29,7 @@ struct Cookie {
 impl Cookies {
     /// Stores the cookies set by the response from `url`, and removes those that it expires as of
     /// `now`.
-    pub(super) fn take(&mut self, url: &Url, headers: &HeaderMap, now: Time) {
+    pub(super) fn store(&mut self, url: &Url, headers: &HeaderMap, now: Time) {
         for header in headers.get_all(SET_COOKIE) {
             let mut parts = header.as_bytes().split(|&byte| byte == b';');
             let Some((name, value)) = pair(parts.next().unwrap_or_default()) else {
@@ -41,7 +41,7 @@ impl Cookies {
             let attributes = Attributes::read(parts, now);
             let cookie = Cookie {
                 origin: url.origin(),
-                path: attributes.path.unwrap_or_else(|| folder(url.path())),
+                path: attributes.path.unwrap_or_else(|| default_path(url.path())),
                 name: name.to_vec(),
                 value: value.to_vec(),
             };
@@ -134,7 +134,7 @@ fn pair(text: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// A cookie's default path: the directory of the page that set it.
-fn folder(path: &str) -> String {
+fn default_path(path: &str) -> String {
     match path.rfind('/') {
         None | Some(0) => "/".to_owned(),
         Some(end) => path[..end].to_owned(),

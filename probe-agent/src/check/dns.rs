@@ -25,7 +25,7 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 use vigilmon_runtime::random;
 
 use super::failure::{self, Failure, SystemRoutes};
-use super::resolve::{RESOLVER, shown};
+use super::resolve::{RESOLVER_HINT, shown};
 use super::trace::{Phase, Trace};
 use super::{Checker, connect, pause, udp};
 use crate::probe::Checked;
@@ -33,7 +33,7 @@ use crate::probe::Checked;
 /// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).
 const RESEND_AFTER: Duration = Duration::from_secs(2);
 /// The advertised EDNS payload size, which avoids fragmentation on any network.
-const DATAGRAM: u16 = 1232;
+const EDNS_PAYLOAD_SIZE: u16 = 1232;
 /// The receive buffer size. Some servers exceed the advertised size.
 const DATAGRAM_MAX: usize = 4096;
 /// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
@@ -44,24 +44,24 @@ pub(super) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    let querying = Box::pin(ask(checker, spec, &mut trace));
-    let ran = pause::until(deadline, checker.bounds.late, querying).await;
+    let querying = Box::pin(look_up(checker, spec, &mut trace));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
     let took = watch.elapsed();
     match trace.conclude(ran, timeout) {
-        Ok(answered) => trace.judged(spec.judge(&answered, took)),
-        Err(checked) if spec.server.is_none() => by_the_system(*checked),
+        Ok(answered) => trace.to_checked(spec.judge(&answered, took)),
+        Err(checked) if spec.server.is_none() => blame_system_resolver(*checked),
         Err(checked) => *checked,
     }
 }
 
 /// Makes a failure to get a response from the system resolver inconclusive.
-fn by_the_system(checked: Checked) -> Checked {
+fn blame_system_resolver(checked: Checked) -> Checked {
     let Outcome::Down(reason) = checked.outcome else {
         return checked;
     };
     let text = format!("the agent's DNS resolver did not respond: {reason}");
     let mut observation = checked.observation.unwrap_or_default();
-    RESOLVER.clone_into(&mut observation.hint);
+    RESOLVER_HINT.clone_into(&mut observation.hint);
     Checked {
         outcome: Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text)),
         observation: Some(observation),
@@ -69,14 +69,18 @@ fn by_the_system(checked: Checked) -> Checked {
     }
 }
 
-async fn ask(checker: &Checker, spec: &DnsSpec, trace: &mut Trace) -> Result<Answered, Failure> {
+async fn look_up(
+    checker: &Checker,
+    spec: &DnsSpec,
+    trace: &mut Trace,
+) -> Result<Answered, Failure> {
     let server = match spec.server_address() {
         Some(server) => {
             connect::permitted(vec![server.ip()], &checker.addresses)?;
             server
         }
         None if checker.addresses.is_public_only() => {
-            let failure = Failure::ours(ReasonCode::AddressDenied, SERVER_REQUIRED);
+            let failure = Failure::inconclusive(ReasonCode::AddressDenied, SERVER_REQUIRED);
             return Err(failure.with_hint(SERVER_REQUIRED_REMEDY));
         }
         None => checker.resolver.server(spec.options.ip).await?,
@@ -154,7 +158,7 @@ fn question_of(spec: &DnsSpec) -> Result<Message, Failure> {
             "the agent cannot query {} records of {}",
             spec.record, spec.name
         );
-        Failure::ours(ReasonCode::AgentCapability, text)
+        Failure::inconclusive(ReasonCode::AgentCapability, text)
     };
     let name = Name::from_ascii(&spec.name).map_err(|_| no_question())?;
     let record: RecordType = spec.record.as_str().parse().map_err(|_| no_question())?;
@@ -169,7 +173,7 @@ pub(super) fn question(mut name: Name, record: RecordType) -> Message {
     question.metadata.recursion_desired = true;
     question.add_query(Query::query(name, record));
     let mut edns = Edns::new();
-    edns.set_max_payload(DATAGRAM);
+    edns.set_max_payload(EDNS_PAYLOAD_SIZE);
     question.set_edns(edns);
     question
 }
@@ -215,7 +219,7 @@ async fn over_udp(
 ) -> Result<Option<Message>, Failure> {
     let failed = |error: io::Error| failure::connect(&error, server, &SystemRoutes);
     let socket = udp::connected_socket(server).await.map_err(failed)?;
-    let bytes = written(question)?;
+    let bytes = encode_query(question)?;
     let mut buffer = vec![0; DATAGRAM_MAX];
     trace.enter(Phase::FirstByte);
     loop {
@@ -245,7 +249,7 @@ async fn over_tcp(
     let mut stream = connect::open(server).await?;
     trace.leave();
     trace.enter(Phase::FirstByte);
-    let question_bytes = written(question)?;
+    let question_bytes = encode_query(question)?;
     let length = u16::try_from(question_bytes.len()).expect("a question with one name is short");
     let exchanged = async {
         stream
@@ -266,14 +270,14 @@ async fn over_tcp(
     trace.leave();
     match read(&bytes, question, server)? {
         Some(Answer::Whole(answer)) => Ok(answer),
-        Some(Answer::Truncated) | None => Err(broken(server)),
+        Some(Answer::Truncated) | None => Err(malformed_response(server)),
     }
 }
 
-fn written(question: &Message) -> Result<Vec<u8>, Failure> {
+fn encode_query(question: &Message) -> Result<Vec<u8>, Failure> {
     question.to_vec().map_err(|_| {
         let text = "the agent cannot encode the DNS query";
-        Failure::ours(ReasonCode::AgentCapability, text)
+        Failure::inconclusive(ReasonCode::AgentCapability, text)
     })
 }
 
@@ -305,7 +309,7 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
         // The data may end in the middle of a record.
         return Ok(Some(Answer::Truncated));
     }
-    let answer = Message::from_vec(bytes).map_err(|_| broken(server))?;
+    let answer = Message::from_vec(bytes).map_err(|_| malformed_response(server))?;
     let same = |(ours, theirs): (&Query, &Query)| {
         ours.query_type() == theirs.query_type() && ours.name().eq_ignore_root(theirs.name())
     };
@@ -317,7 +321,7 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
     Ok(matches_query.then_some(Answer::Whole(answer)))
 }
 
-fn broken(server: SocketAddr) -> Failure {
+fn malformed_response(server: SocketAddr) -> Failure {
     let text = format!("{server} sent a malformed DNS response");
     Failure::down(ReasonCode::DnsFailure, text)
 }

@@ -72,7 +72,7 @@ impl<'a> Target<'a> {
             read_limit: READ_LIMIT,
             is_text: false,
             enable_tls_hint: "the server expects TLS on this port; set --over-tls",
-            disable_tls_hint: tls::PLAIN_FIRST,
+            disable_tls_hint: tls::STARTTLS_HINT,
         }
     }
 }
@@ -87,7 +87,7 @@ pub(super) fn check<'a>(
         let mut session = Session::new(checker, exchange.target(), timeout);
         let deadline = session.deadline;
         let running: BoxFuture<'_, _> = Box::pin(exchange.run(&mut session));
-        let ran = pause::until(deadline, checker.bounds.late, running).await;
+        let ran = pause::until(deadline, checker.limits.stall_threshold, running).await;
         let mut checked = session.finish(ran).await;
         if checked.outcome.is_down()
             && let (Some(reason), Some(seen)) = (checked.outcome.reason(), &mut checked.observation)

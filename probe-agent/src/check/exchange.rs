@@ -39,14 +39,14 @@ const HTTP2_OVERHEAD: usize = 32;
 
 /// The size and time limits for reading a body that no assertion needs. Closing in the middle of a
 /// small body resets the connection, which servers log as an error.
-const UNNEEDED_MAX: usize = 64 * 1024;
-pub(super) const UNNEEDED_TIME: Duration = Duration::from_millis(250);
+const DRAIN_MAX: usize = 64 * 1024;
+pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 /// The interval between keyword searches in an incomplete body.
 const SEARCH_EVERY: Duration = Duration::from_millis(100);
 
 /// A response with its decoded body.
 #[derive(Debug)]
-pub(super) struct Page {
+pub(super) struct HttpResponse {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
@@ -56,14 +56,14 @@ pub(super) struct Page {
 
 /// How much of a body is read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Wanted {
+pub(super) enum BodyMode {
     /// Discard the body, as for a redirect.
     Nothing,
     /// Read the start for the excerpt. The status or headers already failed, so body errors are
     /// ignored.
     Excerpt,
     /// Read the start. The status and headers passed, so only a transfer error fails the check.
-    Soundness,
+    Integrity,
     /// Read to the end to measure the latency. The content is used only for the excerpt.
     End,
     /// Read until all keywords are found.
@@ -73,26 +73,26 @@ pub(super) enum Wanted {
 }
 
 /// Controls how a response is read.
-pub(super) struct Reading<'a> {
+pub(super) struct ReadOptions<'a> {
     /// Selects how much of the body to read from the status and headers.
-    pub(super) wanted: &'a (dyn Fn(StatusCode, &HeaderMap) -> Wanted + Sync),
+    pub(super) body_mode: &'a (dyn Fn(StatusCode, &HeaderMap) -> BodyMode + Sync),
     /// Whether a partial body contains all keywords.
     pub(super) has_keywords: &'a (dyn Fn(&HeaderMap, &[u8]) -> bool + Sync),
     /// The deadline of the check.
     pub(super) deadline: Instant,
     /// The time limit for reading a body that no assertion needs.
-    pub(super) unneeded: Duration,
+    pub(super) drain_timeout: Duration,
 }
 
 /// Why there is no response to evaluate.
 #[derive(Debug)]
-pub(super) enum Broken {
+pub(super) enum ExchangeError {
     Failed(Failure),
     /// The server requires HTTP/1.1 and has not processed the request.
-    WantsHttp1,
+    Http1Required,
 }
 
-impl From<Failure> for Broken {
+impl From<Failure> for ExchangeError {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
@@ -103,9 +103,9 @@ pub(super) async fn run<S>(
     stream: S,
     encrypted: bool,
     request: Request<Full<Bytes>>,
-    options: &Reading<'_>,
+    options: &ReadOptions<'_>,
     trace: &mut Trace,
-) -> Result<Page, Broken>
+) -> Result<HttpResponse, ExchangeError>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -118,7 +118,7 @@ where
         let handshake = builder.handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(|e| broken(&e, trace))?;
         let sent = sender.send_request(request);
-        drive(connection, answer(sent, options, trace)).await
+        drive(connection, read_response(sent, options, trace)).await
     } else {
         let progress = Progress::default();
         let mut stream = Parkable::new(stream, &progress);
@@ -140,9 +140,9 @@ async fn run_http1(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     encrypted: bool,
     request: Request<Full<Bytes>>,
-    options: &Reading<'_>,
+    options: &ReadOptions<'_>,
     trace: &mut Trace,
-) -> Result<Page, Broken> {
+) -> Result<HttpResponse, ExchangeError> {
     let mut builder = http1::Builder::new();
     builder
         .max_headers(NORMALIZED_LINES_MAX)
@@ -160,7 +160,7 @@ async fn run_http1(
             connection.poll_without_shutdown(context)
         }
     });
-    drive(connection, answer(sent, options, trace)).await
+    drive(connection, read_response(sent, options, trace)).await
 }
 
 /// The tasks that HTTP/2 needs. They end with the check, whatever the server does.
@@ -194,8 +194,8 @@ impl Drop for Tasks {
 /// itself, but does not always get the HTTP/2 error code.
 async fn drive<T>(
     connection: impl Future<Output = hyper::Result<()>>,
-    exchange: impl Future<Output = Result<T, Broken>>,
-) -> Result<T, Broken> {
+    exchange: impl Future<Output = Result<T, ExchangeError>>,
+) -> Result<T, ExchangeError> {
     let (mut connection, mut exchange) = (pin!(connection), pin!(exchange));
     let (done, ended) = tokio::select! {
         biased;
@@ -206,36 +206,38 @@ async fn drive<T>(
         ended = &mut connection => (exchange.await, Some(ended)),
     };
     match ended {
-        Some(Err(error)) if done.is_err() && wants_http1(&error) => Err(Broken::WantsHttp1),
+        Some(Err(error)) if done.is_err() && requires_http1(&error) => {
+            Err(ExchangeError::Http1Required)
+        }
         Some(_) | None => done,
     }
 }
 
-async fn answer(
+async fn read_response(
     sent: impl Future<Output = hyper::Result<Response<Incoming>>>,
-    options: &Reading<'_>,
+    options: &ReadOptions<'_>,
     trace: &mut Trace,
-) -> Result<Page, Broken> {
+) -> Result<HttpResponse, ExchangeError> {
     let response = sent.await.map_err(|error| broken(&error, trace))?;
     trace.leave();
     let (parts, mut incoming) = response.into_parts();
     trace.status = Some(parts.status.as_u16());
-    let body_mode = (options.wanted)(parts.status, &parts.headers);
-    let (body, truncated) = if body_mode == Wanted::Nothing {
+    let body_mode = (options.body_mode)(parts.status, &parts.headers);
+    let (body, truncated) = if body_mode == BodyMode::Nothing {
         // This counts as latency, so do not wait for a body of unknown length.
         let size = incoming.size_hint().exact();
-        if size.is_some_and(|size| size <= UNNEEDED_MAX as u64) {
-            options.finish(&mut incoming).await;
+        if size.is_some_and(|size| size <= DRAIN_MAX as u64) {
+            options.drain(&mut incoming).await;
         }
         (Bytes::new(), false)
     } else {
         trace.enter(Phase::Transfer);
         let read = options.read(&mut incoming, &parts.headers, body_mode).await;
-        let read = read.map_err(|error| error.into_broken(trace))?;
+        let read = read.map_err(|error| error.into_exchange_error(trace))?;
         trace.leave();
         read
     };
-    Ok(Page {
+    Ok(HttpResponse {
         status: parts.status,
         headers: parts.headers,
         body,
@@ -251,7 +253,7 @@ enum BodyError {
 }
 
 impl BodyError {
-    fn into_broken(self, trace: &Trace) -> Broken {
+    fn into_exchange_error(self, trace: &Trace) -> ExchangeError {
         let undecodable = |text: String| Failure::down(ReasonCode::HttpProtocol, text);
         match self {
             Self::Exchange(error) => broken(&error, trace),
@@ -274,25 +276,25 @@ impl BodyError {
     }
 }
 
-impl Reading<'_> {
+impl ReadOptions<'_> {
     /// Reads the required part of a body. Also returns whether it is truncated.
     async fn read(
         &self,
         incoming: &mut Incoming,
         headers: &HeaderMap,
-        body_mode: Wanted,
+        body_mode: BodyMode,
     ) -> Result<(Bytes, bool), BodyError> {
         let max = match body_mode {
-            Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => UNNEEDED_MAX,
-            Wanted::End | Wanted::Keywords | Wanted::Whole => BODY_MAX,
+            BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => DRAIN_MAX,
+            BodyMode::End | BodyMode::Keywords | BodyMode::Whole => BODY_MAX,
         };
         let mut readable = true;
         let mut body = match Body::new(headers, max) {
             Ok(body) => body,
             Err(unknown) => {
-                let is_evaluated = matches!(body_mode, Wanted::Keywords | Wanted::Whole);
+                let is_evaluated = matches!(body_mode, BodyMode::Keywords | BodyMode::Whole);
                 if is_evaluated && !incoming.is_end_stream() {
-                    self.finish(incoming).await;
+                    self.drain(incoming).await;
                     return Err(BodyError::Unknown(unknown));
                 }
                 readable = false;
@@ -300,17 +302,20 @@ impl Reading<'_> {
             }
         };
         let is_complete = match body_mode {
-            Wanted::End | Wanted::Whole => {
+            BodyMode::End | BodyMode::Whole => {
                 fill(&mut body, incoming).await?;
                 true
             }
-            Wanted::Keywords => self.search(&mut body, incoming, headers).await?,
-            Wanted::Nothing | Wanted::Excerpt | Wanted::Soundness => {
-                let filled = lazy_timeout_at(self.finished_by(), fill(&mut body, incoming)).await;
+            BodyMode::Keywords => self.search(&mut body, incoming, headers).await?,
+            BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => {
+                let filled =
+                    lazy_timeout_at(self.drain_deadline(), fill(&mut body, incoming)).await;
                 match filled {
                     // Without assertions on the body, only transfer errors count, not decoding
                     // errors.
-                    Some(Err(error @ BodyError::Exchange(_))) if body_mode == Wanted::Soundness => {
+                    Some(Err(error @ BodyError::Exchange(_)))
+                        if body_mode == BodyMode::Integrity =>
+                    {
                         return Err(error);
                     }
                     Some(filled) => filled.is_ok(),
@@ -340,7 +345,7 @@ impl Reading<'_> {
             } else {
                 // No more data is available yet.
                 if (self.has_keywords)(headers, body.bytes()) {
-                    self.finish(incoming).await;
+                    self.drain(incoming).await;
                     return Ok(false);
                 }
                 searched = body.bytes().len();
@@ -354,9 +359,9 @@ impl Reading<'_> {
     }
 
     /// Discards the rest of a small body, so that the connection closes cleanly.
-    async fn finish(&self, incoming: &mut Incoming) {
+    async fn drain(&self, incoming: &mut Incoming) {
         let rest = async {
-            let mut left = UNNEEDED_MAX;
+            let mut left = DRAIN_MAX;
             while left > 0 && !incoming.is_end_stream() {
                 let Some(Ok(frame)) = incoming.frame().await else {
                     return;
@@ -364,14 +369,14 @@ impl Reading<'_> {
                 left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));
             }
         };
-        lazy_timeout_at(self.finished_by(), rest).await;
+        lazy_timeout_at(self.drain_deadline(), rest).await;
     }
 
     /// The deadline for reading an unneeded body, early enough that the check does not time out.
-    fn finished_by(&self) -> Instant {
+    fn drain_deadline(&self) -> Instant {
         let now = clock::by_timers();
         let left = self.deadline.saturating_duration_since(now);
-        now + self.unneeded.min(left / 2)
+        now + self.drain_timeout.min(left / 2)
     }
 }
 
@@ -419,7 +424,7 @@ async fn next(body: &mut Body, incoming: &mut Incoming) -> Result<bool, BodyErro
 }
 
 /// Whether an HTTP/2 server requires HTTP/1.1, as some do to request a client certificate.
-fn wants_http1(error: &hyper::Error) -> bool {
+fn requires_http1(error: &hyper::Error) -> bool {
     reason(error) == Some(h2::Reason::HTTP_1_1_REQUIRED)
 }
 
@@ -427,9 +432,9 @@ fn reason(error: &hyper::Error) -> Option<h2::Reason> {
     error.source()?.downcast_ref::<h2::Error>()?.reason()
 }
 
-fn broken(error: &hyper::Error, trace: &Trace) -> Broken {
-    if wants_http1(error) {
-        Broken::WantsHttp1
+fn broken(error: &hyper::Error, trace: &Trace) -> ExchangeError {
+    if requires_http1(error) {
+        ExchangeError::Http1Required
     } else {
         exchange_error::describe(error, trace).into()
     }

@@ -29,7 +29,7 @@ impl Failure {
     }
 
     /// A fault of the agent.
-    pub(super) fn ours(code: ReasonCode, text: impl Into<String>) -> Self {
+    pub(super) fn inconclusive(code: ReasonCode, text: impl Into<String>) -> Self {
         Self {
             outcome: Outcome::Inconclusive(Reason::new(code, text)),
             hint: String::new(),
@@ -54,7 +54,7 @@ pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
     match error.raw_os_error() {
         Some(EMFILE | ENFILE) => {
             let text = "the agent ran out of file descriptors";
-            let failure = Failure::ours(ReasonCode::AgentDescriptors, text);
+            let failure = Failure::inconclusive(ReasonCode::AgentDescriptors, text);
             Some(failure.with_hint("raise the agent's open file limit (LimitNOFILE, ulimit -n)"))
         }
         Some(errno) if ENOBUFS.contains(&errno) => Some(no_memory()),
@@ -65,7 +65,7 @@ pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
 
 fn no_memory() -> Failure {
     let text = "the agent's host ran out of memory for connections";
-    Failure::ours(ReasonCode::AgentOverload, text)
+    Failure::inconclusive(ReasonCode::AgentOverload, text)
         .with_hint("add memory, or reduce the number of concurrent checks (--checks)")
 }
 
@@ -124,13 +124,13 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         ),
         Kind::PermissionDenied => {
             let text = format!("the agent's host blocked the connection to {shown}");
-            Failure::ours(ReasonCode::AgentRoute, text)
+            Failure::inconclusive(ReasonCode::AgentRoute, text)
                 .with_hint("allow the connection in the firewall or sandbox on the agent's host")
         }
         // The kernel returns this both for port exhaustion and for a missing source address.
         Kind::AddrNotAvailable if routes.lead_to(address) => {
             let text = format!("the agent ran out of local ports for connections to {shown}");
-            Failure::ours(ReasonCode::AgentPorts, text)
+            Failure::inconclusive(ReasonCode::AgentPorts, text)
                 .with_hint("increase the check interval, or widen net.ipv4.ip_local_port_range")
         }
         Kind::AddrNotAvailable => no_route(family),
@@ -141,20 +141,20 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         }
         _ => Failure::down(
             ReasonCode::TcpUnreachable,
-            format!("{shown} is unreachable: {}", plain(error)),
+            format!("{shown} is unreachable: {}", os_message(error)),
         ),
     }
 }
 
 fn no_route(family: &str) -> Failure {
     let text = format!("the agent has no {family} route");
-    Failure::ours(ReasonCode::AgentRoute, text)
+    Failure::inconclusive(ReasonCode::AgentRoute, text)
 }
 
 /// Classifies an error on an established connection.
 pub(super) fn broken(error: &io::Error, doing: &str) -> Failure {
     use io::ErrorKind as Kind;
-    if let Some(failure) = exhausted(error).or_else(|| tls::wants_certificate(error)) {
+    if let Some(failure) = exhausted(error).or_else(|| tls::client_certificate_alert(error)) {
         return failure;
     }
     match error.kind() {
@@ -184,14 +184,14 @@ fn other(error: &io::Error, doing: &str) -> String {
         }
         Some(_) => format!("the server sent invalid TLS data {doing}"),
         None if error.raw_os_error().is_some() => {
-            format!("connection failed {doing}: {}", plain(error))
+            format!("connection failed {doing}: {}", os_message(error))
         }
         None => format!("connection failed {doing}"),
     }
 }
 
 /// The operating system's error message without the error number.
-fn plain(error: &io::Error) -> String {
+fn os_message(error: &io::Error) -> String {
     let text = error.to_string();
     match text.split_once(" (os error") {
         Some((words, _)) => words.to_lowercase(),

@@ -28,17 +28,17 @@ use super::protocol::{self, Protocol};
 use super::trace::{Phase, Trace};
 
 /// The maximum response size in bytes. A normal health response has seven.
-const ANSWER_MAX: usize = 1024 * 1024;
+const RESPONSE_MAX: usize = 1024 * 1024;
 /// The limit for the connection, which also carries headers and frames.
-const READ_LIMIT: usize = 4 * ANSWER_MAX;
+const READ_LIMIT: usize = 4 * RESPONSE_MAX;
 /// The maximum size of the response headers, in bytes.
 const HEADERS_MAX: u32 = 64 * 1024;
 /// The size of a message's compression flag and length (gRPC over HTTP/2,
 /// "Length-Prefixed-Message").
 const PREFIX: usize = 5;
-const CLOSE_TIME: Duration = Duration::from_millis(250);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The maximum length of quoted server text, in characters.
-const SHOWN_MAX: usize = 200;
+const QUOTED_MAX: usize = 200;
 
 impl Exchange for GrpcSpec {
     fn target(&self) -> Target<'_> {
@@ -91,7 +91,7 @@ impl Exchange for GrpcSpec {
             let left = session
                 .deadline
                 .saturating_duration_since(clock::by_timers());
-            let _ = timeout(CLOSE_TIME.min(left / 2), connection).await;
+            let _ = timeout(CLOSE_TIMEOUT.min(left / 2), connection).await;
         }
         result
     }
@@ -136,7 +136,7 @@ fn request(spec: &GrpcSpec, user_agent: &str) -> Result<Request<Full<Bytes>>, Fa
     }
     request.body(Full::new(body.freeze())).map_err(|_| {
         let text = "cannot send the request: invalid address or `Host` header";
-        Failure::ours(ReasonCode::AgentCapability, text)
+        Failure::inconclusive(ReasonCode::AgentCapability, text)
     })
 }
 
@@ -148,12 +148,12 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
     if !is_grpc {
         return Err(not_grpc(head.status));
     }
-    let body = Limited::new(body, ANSWER_MAX).collect().await;
+    let body = Limited::new(body, RESPONSE_MAX).collect().await;
     let body = body.map_err(|error| match error.downcast_ref::<hyper::Error>() {
         Some(error) => exchange_error::describe(error, trace),
         // The only other error is the size limit.
         None => {
-            let size = ANSWER_MAX / 1024;
+            let size = RESPONSE_MAX / 1024;
             malformed(&format!("larger than {size} KiB"))
         }
     })?;
@@ -163,7 +163,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
         return Err(malformed("ended without a status"));
     };
     if status.code() != Code::Ok {
-        return Err(refused(&status, spec, &trace.secrets));
+        return Err(status_failure(&status, spec, &trace.secrets));
     }
     let body = body.to_bytes();
     let Some((&[is_compressed, a, b, c, d], message)) = body.split_first_chunk::<PREFIX>() else {
@@ -230,7 +230,7 @@ fn not_grpc(status: StatusCode) -> Failure {
 }
 
 /// The failure for a gRPC error status.
-fn refused(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
+fn status_failure(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
     let down =
         |text: String, hint: &str| Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint);
     match status.code() {
@@ -243,7 +243,7 @@ fn refused(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
             "set --service to the name that the server registers, or omit it to check the whole server",
         ),
         code => {
-            let message = secrets.quote(status.message(), SHOWN_MAX);
+            let message = secrets.quote(status.message(), QUOTED_MAX);
             let text = match message.replace(char::is_control, " ").trim() {
                 "" => format!("the health service returned {code:?}"),
                 message => format!("the health service returned {code:?}: {message}"),

@@ -16,7 +16,7 @@ use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
 use super::cookies::Cookies;
-use super::exchange::{self, Broken, Page, Reading, Wanted};
+use super::exchange::{self, BodyMode, ExchangeError, HttpResponse, ReadOptions};
 use super::failure::Failure;
 use super::oauth::{self, Attempt};
 use super::redirect::{self, Hop};
@@ -26,10 +26,10 @@ use super::{Checker, connect, pause, proxy, request, status_hint, text};
 use crate::probe::Checked;
 
 /// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
-const JUDGED_IN_PLACE: usize = 64 * 1024;
+const INLINE_EVALUATION_MAX: usize = 64 * 1024;
 
 /// Selects how much of a response body is read.
-type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> Wanted;
+type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> BodyMode;
 
 /// Runs one check.
 pub(super) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration) -> Checked {
@@ -65,11 +65,15 @@ async fn check_until(
     trace.secrets = secrets;
     let spec = &*text::composed_spec(spec);
     // On the heap, since this future is large and the runner holds many.
-    let walk = Box::pin(walk(checker, spec, wanted, deadline, &mut trace));
-    let ran = pause::until(deadline, checker.bounds.late, walk).await;
+    let walk = Box::pin(follow_redirects(
+        checker, spec, body_mode, deadline, &mut trace,
+    ));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, walk).await;
     let took = watch.elapsed();
     let mut checked = match trace.conclude(ran, timeout) {
-        Ok((response, hop)) => trace.explained(judged(spec, &hop, response, took, &trace).await),
+        Ok((response, hop)) => {
+            trace.explained(build_result(spec, &hop, response, took, &trace).await)
+        }
         Err(checked) => *checked,
     };
     redirect::name_hop(&mut checked.outcome, &trace.redirects);
@@ -83,12 +87,14 @@ pub(super) async fn fetch(
     request: &HttpSpec,
     secrets: SentSecrets,
     timeout: Duration,
-) -> Result<Page, Box<Checked>> {
+) -> Result<HttpResponse, Box<Checked>> {
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
     trace.secrets = secrets;
-    let walk = Box::pin(walk(checker, request, whole_body, deadline, &mut trace));
-    let ran = pause::until(deadline, checker.bounds.late, walk).await;
+    let walk = Box::pin(follow_redirects(
+        checker, request, whole_body, deadline, &mut trace,
+    ));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, walk).await;
     trace.conclude(ran, timeout).map(|(response, _)| response)
 }
 
@@ -112,27 +118,27 @@ fn mask_host(mut failure: Failure, spec: &HttpSpec, hop: &Hop, secrets: &SentSec
 }
 
 /// Follows redirects, and returns the final response with its request.
-async fn walk(
+async fn follow_redirects(
     checker: &Checker,
     spec: &HttpSpec,
     body: BodyPolicy,
     deadline: Instant,
     trace: &mut Trace,
-) -> Result<(Page, Hop), Failure> {
+) -> Result<(HttpResponse, Hop), Failure> {
     let mut hop = Hop::first(spec);
     let mut cookies = Cookies::default();
     loop {
-        let response = match ask(checker, spec, body, &hop, &cookies, deadline, trace).await {
+        let response = match send_hop(checker, spec, body, &hop, &cookies, deadline, trace).await {
             // Retry once, offering only HTTP/1.1 from now on.
-            Err(Broken::WantsHttp1) if !trace.http1_only => {
+            Err(ExchangeError::Http1Required) if !trace.http1_only => {
                 trace.http1_only = true;
                 continue;
             }
-            Err(Broken::WantsHttp1) => {
+            Err(ExchangeError::Http1Required) => {
                 let text = "the server requires HTTP/1.1 but responds with HTTP/2";
                 return Err(Failure::down(ReasonCode::HttpProtocol, text));
             }
-            Err(Broken::Failed(failure)) => {
+            Err(ExchangeError::Failed(failure)) => {
                 return Err(mask_host(failure, spec, &hop, &trace.secrets));
             }
             Ok(response) => response,
@@ -149,7 +155,7 @@ async fn walk(
             let next = next.shown(location.unwrap_or_default(), &trace.secrets);
             return Err(redirect::too_many(&trace.redirects, &next));
         }
-        cookies.take(&hop.url, &response.headers, SystemClock::shared().now());
+        cookies.store(&hop.url, &response.headers, SystemClock::shared().now());
         for (name, value) in cookies.pairs() {
             let [name, value] = [name, value].map(String::from_utf8_lossy);
             trace.secrets.add_parameter(&name, &value);
@@ -160,7 +166,7 @@ async fn walk(
 }
 
 /// Connects, sends the request of one hop, and reads the response.
-async fn ask(
+async fn send_hop(
     checker: &Checker,
     spec: &HttpSpec,
     body: BodyPolicy,
@@ -168,7 +174,7 @@ async fn ask(
     cookies: &Cookies,
     deadline: Instant,
     trace: &mut Trace,
-) -> Result<Page, Broken> {
+) -> Result<HttpResponse, ExchangeError> {
     let stream = match forwarding_proxy(spec, hop) {
         Some(proxy) => {
             Box::pin(proxy::open(
@@ -178,17 +184,17 @@ async fn ask(
         }
         None => connect::to_origin(&hop.url, spec, checker, deadline, trace).await?,
     };
-    let options = Reading {
-        wanted: &|status, headers| body(spec, hop, status, headers),
+    let options = ReadOptions {
+        body_mode: &|status, headers| body(spec, hop, status, headers),
         has_keywords: &|headers, body| {
-            let text = text::of(headers, body);
+            let text = text::decode(headers, body);
             spec.contains.iter().all(|keyword| text.contains(keyword))
         },
         deadline,
-        unneeded: checker.bounds.unneeded,
+        drain_timeout: checker.limits.drain_timeout,
     };
     if hop.url.scheme() != "https" {
-        return plain(checker, spec, hop, cookies, stream, &options, trace).await;
+        return send_plaintext(checker, spec, hop, cookies, stream, &options, trace).await;
     }
     let host = hop.url.host_str().unwrap_or_default();
     // By host, not by origin: a redirect from http to https must keep the client certificate.
@@ -214,15 +220,15 @@ async fn ask(
     exchange::run(stream, true, request, &options, trace).await
 }
 
-async fn plain(
+async fn send_plaintext(
     checker: &Checker,
     spec: &HttpSpec,
     hop: &Hop,
     cookies: &Cookies,
     stream: TcpStream,
-    options: &Reading<'_>,
+    options: &ReadOptions<'_>,
     trace: &mut Trace,
-) -> Result<Page, Broken> {
+) -> Result<HttpResponse, ExchangeError> {
     if hop.with_body {
         // The body may be a separate packet, which Nagle's algorithm would delay.
         let _ = stream.set_nodelay(true);
@@ -246,12 +252,12 @@ fn forwarding_proxy<'a>(spec: &'a HttpSpec, hop: &Hop) -> Option<&'a CheckProxy>
 }
 
 /// How much of the response body the assertions need.
-fn wanted(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> Wanted {
+fn body_mode(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> BodyMode {
     // Skip the body of a followed redirect, and of responses that cannot have one.
     let empty = hop.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
-    let redirects = redirect::is_one(status.as_u16()) && location(headers).is_some();
+    let redirects = redirect::is_redirect(status.as_u16()) && location(headers).is_some();
     if empty || (redirects && spec.follow_redirects > 0) {
-        return Wanted::Nothing;
+        return BodyMode::Nothing;
     }
     let head = Answer {
         status: status.as_u16(),
@@ -262,18 +268,18 @@ fn wanted(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -
         took: Duration::ZERO,
     };
     match assertion::needed(spec, &head) {
-        Needed::Failed => Wanted::Excerpt,
-        Needed::Passed => Wanted::Soundness,
-        Needed::Keywords => Wanted::Keywords,
-        Needed::Whole if spec.reads_body() => Wanted::Whole,
-        Needed::Whole => Wanted::End,
+        Needed::Failed => BodyMode::Excerpt,
+        Needed::Passed => BodyMode::Integrity,
+        Needed::Keywords => BodyMode::Keywords,
+        Needed::Whole if spec.reads_body() => BodyMode::Whole,
+        Needed::Whole => BodyMode::End,
     }
 }
 
-fn whole_body(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> Wanted {
-    match wanted(spec, hop, status, headers) {
-        Wanted::Nothing => Wanted::Nothing,
-        _ => Wanted::Whole,
+fn whole_body(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> BodyMode {
+    match body_mode(spec, hop, status, headers) {
+        BodyMode::Nothing => BodyMode::Nothing,
+        _ => BodyMode::Whole,
     }
 }
 
@@ -295,19 +301,26 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
         .collect()
 }
 
-async fn judged(spec: &HttpSpec, hop: &Hop, response: Page, took: Duration, trace: &Trace) -> Checked {
+async fn build_result(
+    spec: &HttpSpec,
+    hop: &Hop,
+    response: HttpResponse,
+    took: Duration,
+    trace: &Trace,
+) -> Checked {
     let status_hint = match spec.expect_status.contains(response.status.as_u16()) {
         true => None,
         false => status_hint::of(spec, hop, &response, &trace.secrets),
     };
-    let (verdict, excerpt) = if spec.reads_body() && response.body.len() > JUDGED_IN_PLACE {
+    let (verdict, excerpt) = if spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX {
         let (spec, secrets) = (spec.clone(), trace.secrets.clone());
-        let evaluation = tokio::task::spawn_blocking(move || judge(&spec, &response, took, &secrets));
+        let evaluation =
+            tokio::task::spawn_blocking(move || evaluate(&spec, &response, took, &secrets));
         evaluation
             .await
-            .unwrap_or_else(|_| (not_judged(), String::new()))
+            .unwrap_or_else(|_| (evaluation_panicked(), String::new()))
     } else {
-        judge(spec, &response, took, &trace.secrets)
+        evaluate(spec, &response, took, &trace.secrets)
     };
     let observation = match verdict.outcome {
         Outcome::Up => None,
@@ -330,9 +343,14 @@ async fn judged(spec: &HttpSpec, hop: &Hop, response: Page, took: Duration, trac
 }
 
 /// Evaluates the assertions. Also returns a body excerpt if the outcome is down.
-fn judge(spec: &HttpSpec, response: &Page, took: Duration, secrets: &SentSecrets) -> (Verdict, String) {
+fn evaluate(
+    spec: &HttpSpec,
+    response: &HttpResponse,
+    took: Duration,
+    secrets: &SentSecrets,
+) -> (Verdict, String) {
     let body = if spec.reads_body() {
-        text::of(&response.headers, &response.body)
+        text::decode(&response.headers, &response.body)
     } else {
         "".into()
     };
@@ -346,7 +364,12 @@ fn judge(spec: &HttpSpec, response: &Page, took: Duration, secrets: &SentSecrets
     };
     let verdict = assertion::judge_masked(spec, &answer, secrets);
     let excerpt = if verdict.outcome.is_down() {
-        text::excerpt(&response.headers, &response.body, response.truncated, secrets)
+        text::excerpt(
+            &response.headers,
+            &response.body,
+            response.truncated,
+            secrets,
+        )
     } else {
         String::new()
     };
@@ -354,7 +377,7 @@ fn judge(spec: &HttpSpec, response: &Page, took: Duration, secrets: &SentSecrets
 }
 
 /// The inconclusive verdict for an evaluation that panicked.
-fn not_judged() -> Verdict {
+fn evaluation_panicked() -> Verdict {
     let reason = Reason::new(
         ReasonCode::AgentCapability,
         "the response could not be evaluated",

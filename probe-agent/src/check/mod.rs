@@ -114,24 +114,24 @@ pub struct Checker {
     pings: Arc<Sockets>,
     rdap: Arc<Rdap>,
     user_agent: Arc<str>,
-    bounds: Bounds,
+    limits: TimeLimits,
 }
 
 /// Time limits that a busy machine can exceed through no fault of the target. Unrelated tests raise
 /// them.
 #[derive(Clone, Copy, Debug)]
-struct Bounds {
+struct TimeLimits {
     /// How late a timer may fire before the process counts as stalled.
-    late: Duration,
+    stall_threshold: Duration,
     /// The time limit for reading a body that no assertion needs.
-    unneeded: Duration,
+    drain_timeout: Duration,
 }
 
-impl Default for Bounds {
+impl Default for TimeLimits {
     fn default() -> Self {
         Self {
-            late: pause::LATE_MAX,
-            unneeded: exchange::UNNEEDED_TIME,
+            stall_threshold: pause::LATE_MAX,
+            drain_timeout: exchange::DRAIN_TIMEOUT,
         }
     }
 }
@@ -150,12 +150,12 @@ impl Checker {
     pub fn new(options: Options) -> Result<Self, CheckerError> {
         Ok(Self {
             addresses: options.addresses,
-            resolver: Arc::new(Resolver::of_system()),
+            resolver: Arc::new(Resolver::from_system()),
             tls: Arc::new(Tls::new(options.extra_roots)?),
             pings: Arc::new(Sockets::open()),
             rdap: Arc::default(),
             user_agent: user_agent(&options.region).into(),
-            bounds: Bounds::default(),
+            limits: TimeLimits::default(),
         })
     }
 

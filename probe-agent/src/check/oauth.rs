@@ -15,7 +15,7 @@ use vigilmon_common::redact::{Secret, SentSecrets};
 use vigilmon_common::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch};
 
-use super::exchange::Page;
+use super::exchange::HttpResponse;
 use super::{Checker, protocol};
 use crate::probe::Checked;
 
@@ -129,7 +129,7 @@ fn unreachable_endpoint(mut checked: Box<Checked>) -> Box<Checked> {
 
 fn unusable_response(
     error: &TokenError,
-    page: &Page,
+    page: &HttpResponse,
     oauth: &OAuth,
     secrets: &SentSecrets,
 ) -> Box<Checked> {

@@ -23,7 +23,7 @@ const TIMEOUT_SHARE_DIVISOR: u32 = 5;
 
 /// The result of running a future with a deadline.
 #[derive(Debug)]
-pub(super) struct Ran<T> {
+pub(super) struct RunResult<T> {
     /// The future's output, or `None` if the deadline passed.
     pub(super) done: Option<T>,
     /// The total time that the process stalled, if significant.
@@ -36,7 +36,7 @@ pub(super) async fn until<F: Future + ?Sized>(
     deadline: Instant,
     stall_threshold: Duration,
     mut future: Pin<Box<F>>,
-) -> Ran<F::Output> {
+) -> RunResult<F::Output> {
     let timeout = deadline.saturating_duration_since(clock::by_timers());
     let mut total = Duration::ZERO;
     loop {
@@ -51,7 +51,7 @@ pub(super) async fn until<F: Future + ?Sized>(
                 .as_ref()
                 .map_or(timeout / TIMEOUT_SHARE_DIVISOR, |_| Duration::ZERO);
             let paused = (total > tolerated).then_some(total);
-            return Ran { done, paused };
+            return RunResult { done, paused };
         }
     }
 }
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_pause_is_noticed_though_the_deadline_is_far() {
+    async fn a_pause_long_before_the_deadline_is_detected() {
         let slow = Box::pin(async {
             stand_still().await;
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_pause_that_outlasts_the_deadline_is_noticed() {
+    async fn a_pause_that_outlasts_the_deadline_is_detected() {
         let slow = Box::pin(async {
             stand_still().await;
             std::future::pending::<()>().await;
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_pause_is_noticed_though_the_answer_came_with_its_end() {
+    async fn a_pause_is_detected_when_the_response_arrives_as_it_ends() {
         let ran = until(
             after(Duration::from_secs(60)),
             LATE_MAX,
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_only_slow_is_no_pause() {
+    async fn a_slow_future_is_not_a_pause() {
         let slow = || Box::pin(tokio::time::sleep(Duration::from_secs(5)));
         let ran = until(after(Duration::from_secs(60)), LATE_MAX, slow()).await;
         assert!(ran.done.is_some() && ran.paused.is_none(), "{ran:?}");

@@ -26,7 +26,7 @@ use vigilmon_common::result::Phases;
 use vigilmon_runtime::{clock, random};
 
 use super::failure::{self, Failure, SystemRoutes};
-use super::pause::Ran;
+use super::pause::RunResult;
 use super::trace::Trace;
 use super::{Checker, connect, pause};
 use crate::probe::Checked;
@@ -86,7 +86,7 @@ impl Sockets {
         };
         let Some(client) = client else {
             let text = format!("the agent cannot send pings over {family}");
-            return Err(Failure::ours(ReasonCode::AgentRoute, text));
+            return Err(Failure::inconclusive(ReasonCode::AgentRoute, text));
         };
         let mut pinger = client.pinger(ip, self.identifier).await;
         pinger.timeout(FOREVER);
@@ -107,7 +107,7 @@ impl Sockets {
                 }
                 Err(error) => {
                     let text = format!("the agent could not send a ping: {error}");
-                    Err(Failure::ours(ReasonCode::AgentOverload, text))
+                    Err(Failure::inconclusive(ReasonCode::AgentOverload, text))
                 }
             };
         }
@@ -140,8 +140,14 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
     let mut trace = Trace::begin();
     // Outside the future, so that received replies still count after a timeout.
     let mut round_trips = Vec::with_capacity(spec.packets.into());
-    let pings = Box::pin(ask(checker, spec, deadline, &mut trace, &mut round_trips));
-    let ran = pause::until(deadline, checker.bounds.late, pings).await;
+    let pings = Box::pin(send_pings(
+        checker,
+        spec,
+        deadline,
+        &mut trace,
+        &mut round_trips,
+    ));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, pings).await;
     let on_timeout = || match (&round_trips[..], trace.address) {
         ([], None) => None,
         ([], Some(_)) => {
@@ -151,7 +157,7 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
         }
         ([_, ..], _) => Some(Ok(())),
     };
-    let ran = Ran {
+    let ran = RunResult {
         done: ran.done.or_else(on_timeout),
         ..ran
     };
@@ -160,7 +166,7 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
             took: Some(ping::mean(&round_trips)),
             // A ping has no phases.
             phases: Phases::default(),
-            ..trace.judged(spec.judge(&round_trips))
+            ..trace.to_checked(spec.judge(&round_trips))
         },
         Err(checked) => *checked,
     }
@@ -168,7 +174,7 @@ pub(super) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration)
 
 /// Sends the packets and records the round-trip times. Multiple addresses are raced like
 /// connections, and the first to reply is used.
-async fn ask(
+async fn send_pings(
     checker: &Checker,
     spec: &PingSpec,
     deadline: Instant,

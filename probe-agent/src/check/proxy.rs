@@ -22,7 +22,7 @@ use vigilmon_runtime::clock;
 use vigilmon_runtime::proxy::handshake;
 
 use super::connect::{self, Route};
-use super::exchange::{Broken, Page};
+use super::exchange::{ExchangeError, HttpResponse};
 use super::failure::Failure;
 use super::trace::Trace;
 use super::{Checker, exchange_error};
@@ -94,10 +94,13 @@ pub(super) async fn tunnel(
 }
 
 /// The proxy's own fault, if the response to an absolute-form request shows one.
-pub(super) fn fault(proxy: &CheckProxy, response: &Result<Page, Broken>) -> Option<Failure> {
+pub(super) fn fault(
+    proxy: &CheckProxy,
+    response: &Result<HttpResponse, ExchangeError>,
+) -> Option<Failure> {
     match response {
         Ok(page) => rejection(proxy, page.status, &page.headers),
-        Err(Broken::Failed(failure)) if exchange_error::is_not_http(failure) => {
+        Err(ExchangeError::Failed(failure)) if exchange_error::is_not_http(failure) => {
             Some(failed(proxy, NOT_HTTP, CHECK_PROTOCOL))
         }
         Err(_) => None,
@@ -209,5 +212,5 @@ fn target_unreachable(proxy: &CheckProxy, target: &str, cause: &str) -> Failure 
 
 fn failed(proxy: &CheckProxy, problem: &str, hint: &str) -> Failure {
     let text = format!("the proxy {} {problem}", proxy.server);
-    Failure::ours(ReasonCode::ProxyFailed, text).with_hint(hint)
+    Failure::inconclusive(ReasonCode::ProxyFailed, text).with_hint(hint)
 }

@@ -20,7 +20,7 @@ const URL_MAX: usize = 100;
 const INVALID_LOCATION: &str = "invalid redirect location";
 
 /// Whether this status is a redirect, provided that the response has a `Location`.
-pub(super) fn is_one(status: u16) -> bool {
+pub(super) fn is_redirect(status: u16) -> bool {
     matches!(status, 301 | 302 | 303 | 307 | 308)
 }
 
@@ -100,7 +100,7 @@ impl Hop {
         spec: &HttpSpec,
         secrets: &SentSecrets,
     ) -> Result<Option<Self>, Failure> {
-        let Some(location) = location.filter(|_| is_one(status)) else {
+        let Some(location) = location.filter(|_| is_redirect(status)) else {
             return Ok(None);
         };
         let keeps_method = match status {

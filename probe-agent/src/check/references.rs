@@ -127,16 +127,16 @@ impl Path {
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Reply {
     /// No reference is on the path, or the agent could not open a socket.
-    NotAsked,
-    Silent,
-    Answered,
+    NotTested,
+    NoResponse,
+    Responded,
 }
 
 /// Runs the probes concurrently until one gets a response.
 async fn best(probes: impl Iterator<Item = impl Future<Output = Reply>>) -> Reply {
     let mut probes: FuturesUnordered<_> = probes.collect();
-    let mut best = Reply::NotAsked;
-    while best != Reply::Answered
+    let mut best = Reply::NotTested;
+    while best != Reply::Responded
         && let Some(reply) = probes.next().await
     {
         best = best.max(reply);
@@ -199,7 +199,7 @@ impl WithReferences {
             sleep(RETEST_EVERY).await;
             let blind = self.tests().blind.clone();
             for path in blind {
-                if self.test(path).await != Reply::Silent {
+                if self.test(path).await != Reply::NoResponse {
                     self.tests().blind.remove(&path);
                     tracing::info!(?path, "reference targets are reachable again");
                 }
@@ -207,7 +207,7 @@ impl WithReferences {
         }
     }
 
-    async fn excuse_if_blind(&self, checked: &mut Checked, paths: BTreeSet<Path>) {
+    async fn mark_inconclusive_if_blind(&self, checked: &mut Checked, paths: BTreeSet<Path>) {
         let mut tests = FuturesUnordered::new();
         for path in paths {
             tests.push(async move { (path, self.test(path).await) });
@@ -216,9 +216,9 @@ impl WithReferences {
         while let Some((path, reply)) = tests.next().await {
             match reply {
                 // An agent without IPv6 is not blind if the host also has an IPv4 address.
-                Reply::Answered => return,
-                Reply::Silent => silent.extend([path]),
-                Reply::NotAsked => {}
+                Reply::Responded => return,
+                Reply::NoResponse => silent.extend([path]),
+                Reply::NotTested => {}
             }
         }
         // Report one path, IPv4 first. The other may never have worked, so its fault would never
@@ -244,16 +244,16 @@ impl WithReferences {
             newest.clone()
         };
         sleep_until(start).await;
-        *reply.get_or_init(|| self.ask_all(path)).await
+        *reply.get_or_init(|| self.probe_all(path)).await
     }
 
-    async fn ask_all(&self, path: Path) -> Reply {
+    async fn probe_all(&self, path: Path) -> Reply {
         let deadline = by_timers() + TIMEOUT;
         let on = |path| {
             let probes: Vec<_> = self
                 .references
                 .iter()
-                .map(|one| self.ask(one, path, deadline))
+                .map(|one| self.probe(one, path, deadline))
                 .collect();
             best(probes.into_iter())
         };
@@ -261,7 +261,7 @@ impl WithReferences {
             // Use private references for public targets only as a fallback, because a router
             // responds even if its uplink is down.
             (
-                Reply::NotAsked,
+                Reply::NotTested,
                 Path::Network {
                     ipv6,
                     private: false,
@@ -277,12 +277,12 @@ impl WithReferences {
         }
     }
 
-    async fn ask(&self, reference: &HostPort, path: Path, deadline: Instant) -> Reply {
+    async fn probe(&self, reference: &HostPort, path: Path, deadline: Instant) -> Reply {
         let resolver = &self.checker.resolver;
         let left = deadline.saturating_duration_since(by_timers());
         let known = self.tests().addresses.get(reference.host_str()).cloned();
         let mut ips = match (reference.ip(), known) {
-            (Some(_), _) if path == Path::Dns => return Reply::NotAsked,
+            (Some(_), _) if path == Path::Dns => return Reply::NotTested,
             (Some(ip), _) => vec![ip],
             (None, Some(ips)) if path != Path::Dns => ips,
             (None, _) => match resolver
@@ -291,7 +291,7 @@ impl WithReferences {
             {
                 Ok(ips) => ips,
                 // An unresolved name may or may not be private.
-                Err(_) if path.is_private() => return Reply::NotAsked,
+                Err(_) if path.is_private() => return Reply::NotTested,
                 Err(failure) => return reply_of(&failure.outcome),
             },
         };
@@ -310,9 +310,9 @@ impl WithReferences {
 async fn connect_to(address: SocketAddr, deadline: Instant) -> Reply {
     // References may use the reserved descriptors, because they matter most when all checks hang.
     match timeout_at(deadline, tokio::net::TcpStream::connect(address)).await {
-        Ok(Ok(_)) => Reply::Answered,
+        Ok(Ok(_)) => Reply::Responded,
         Ok(Err(error)) => reply_of(&failure::connect(&error, address, &SystemRoutes).outcome),
-        Err(_) => Reply::Silent,
+        Err(_) => Reply::NoResponse,
     }
 }
 
@@ -322,9 +322,11 @@ fn reply_of(failed: &Outcome) -> Reply {
         AgentResolver, AgentRoute, DnsFailure, TcpRefused, TcpReset, TcpUnreachable, Timeout,
     };
     match failed.reason().map(|reason| reason.code) {
-        Some(TcpRefused | TcpReset) => Reply::Answered,
-        Some(Timeout | TcpUnreachable | AgentRoute | AgentResolver | DnsFailure) => Reply::Silent,
-        _ => Reply::NotAsked,
+        Some(TcpRefused | TcpReset) => Reply::Responded,
+        Some(Timeout | TcpUnreachable | AgentRoute | AgentResolver | DnsFailure) => {
+            Reply::NoResponse
+        }
+        _ => Reply::NotTested,
     }
 }
 
@@ -338,7 +340,7 @@ impl Probe for WithReferences {
         if !paths.is_empty() && !self.references.is_empty() {
             checked.took.get_or_insert(watch.elapsed());
             // Boxed, so that it does not enlarge the futures of checks that get a response.
-            Box::pin(self.excuse_if_blind(&mut checked, paths)).await;
+            Box::pin(self.mark_inconclusive_if_blind(&mut checked, paths)).await;
         }
         checked
     }

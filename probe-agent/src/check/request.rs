@@ -32,7 +32,7 @@ pub(super) fn build(
     if hop.with_credentials {
         authorize(spec, &mut headers)?;
     }
-    own_headers(spec, hop, &mut headers)?;
+    add_custom_headers(spec, hop, &mut headers)?;
     add_cookies(hop, cookies, &mut headers)?;
     let uri = if version == Version::HTTP_2 {
         absolute(&hop.url, headers.remove(header::HOST))?
@@ -85,7 +85,7 @@ fn authorize(spec: &HttpSpec, headers: &mut HeaderMap) -> Result<(), Failure> {
 }
 
 /// Adds the monitor's headers, which override the defaults. A repeated header is sent repeatedly.
-fn own_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Result<(), Failure> {
+fn add_custom_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Result<(), Failure> {
     let mut replaced: Vec<HeaderName> = Vec::new();
     for custom in &spec.headers {
         let bound_to_origin = custom.name == "host" || redact::is_secret_header(&custom.name);
@@ -95,7 +95,8 @@ fn own_headers(spec: &HttpSpec, hop: &Hop, headers: &mut HeaderMap) -> Result<()
         if is_omitted {
             continue;
         }
-        let name = HeaderName::from_bytes(custom.name.as_bytes()).map_err(|_| unsendable("header"))?;
+        let name =
+            HeaderName::from_bytes(custom.name.as_bytes()).map_err(|_| unsendable("header"))?;
         if !replaced.contains(&name) {
             headers.remove(&name);
             replaced.push(name.clone());
@@ -147,5 +148,5 @@ fn value(text: &str) -> Result<HeaderValue, Failure> {
 /// Specifications are validated on creation, so this failure means that validation was too lax.
 fn unsendable(what: &str) -> Failure {
     let text = format!("cannot send the request: invalid {what}");
-    Failure::ours(ReasonCode::AgentCapability, text)
+    Failure::inconclusive(ReasonCode::AgentCapability, text)
 }

@@ -26,32 +26,32 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
 use self::search::Searched;
-use self::system::{Found, Names, Source, System};
+use self::system::{DnsConfig, Found, Source, System};
 use super::failure::{self, Failure};
 
 /// How long a lookup may take before the resolver's liveness is tested.
-const PATIENCE: Duration = Duration::from_secs(1);
+const LIVENESS_PROBE_DELAY: Duration = Duration::from_secs(1);
 /// How long to wait for the second address family after the first resolves (RFC 8305).
-const OTHER_FAMILY: Duration = Duration::from_millis(50);
+const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 
 /// Resolves names as the system would, without a cache.
 #[derive(Debug)]
 pub(super) struct Resolver {
     system: System,
     /// `RESOLUTION_DELAY`, except in tests.
-    other_family: Duration,
+    resolution_delay: Duration,
 }
 
 impl Resolver {
     /// The system's resolver.
-    pub(super) fn of_system() -> Self {
-        Self::of(Source::default(), OTHER_FAMILY)
+    pub(super) fn from_system() -> Self {
+        Self::of(Source::default(), RESOLUTION_DELAY)
     }
 
     fn of(source: Source, other_family: Duration) -> Self {
         Self {
             system: System::read(source),
-            other_family,
+            resolution_delay: other_family,
         }
     }
 
@@ -79,7 +79,7 @@ impl Resolver {
     /// Queries the DNS servers. The search list applies unless `name` is fully qualified.
     async fn query(
         &self,
-        names: &Names,
+        names: &DnsConfig,
         host: &str,
         name: &Name,
         family: IpFamily,
@@ -89,7 +89,7 @@ impl Resolver {
             return Err(no_server("DNS server"));
         }
         let end = clock::by_timers() + time_limit;
-        let mut watch = pin!(watch(names, time_limit));
+        let mut watch = pin!(probe_liveness(names, time_limit));
         let mut alive = None;
         let found = tokio::time::timeout_at(end, async {
             let mut search = pin!(self.search(names, name, family, time_limit));
@@ -107,7 +107,7 @@ impl Resolver {
         } = found
             .await
             .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
-        if alive.is_none() && found.as_ref().is_err_and(is_silence) {
+        if alive.is_none() && found.as_ref().is_err_and(is_no_response) {
             // Reuse the liveness query, which may be in progress, instead of starting over.
             alive = tokio::time::timeout_at(end, watch).await.ok();
         }
@@ -142,20 +142,20 @@ impl Resolver {
     /// Queries the record types of `family`.
     async fn lookups(
         &self,
-        names: &Names,
+        names: &DnsConfig,
         name: &Name,
         family: IpFamily,
         time_limit: Duration,
     ) -> Found {
-        let ask = |record| names.ask(name, record, time_limit);
+        let ask = |record| names.query(name, record, time_limit);
         match family {
             IpFamily::V4 => ask(RecordType::A).await,
             IpFamily::V6 => ask(RecordType::AAAA).await,
             IpFamily::Any => {
                 let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
                 tokio::pin!(v6, v4);
-                let (v6, v4) = both_families(v6, v4, self.other_family).await;
-                both(v6, v4)
+                let (v6, v4) = both_families(v6, v4, self.resolution_delay).await;
+                merge_families(v6, v4)
             }
         }
     }
@@ -168,7 +168,7 @@ fn parse_name(host: &str) -> Result<Name, Failure> {
     })
 }
 
-fn known_hosts(names: &Names, name: &Name, family: IpFamily) -> Vec<IpAddr> {
+fn known_hosts(names: &DnsConfig, name: &Name, family: IpFamily) -> Vec<IpAddr> {
     let of = |record| {
         let query = Query::query(name.clone(), record);
         let found = names.hosts.lookup_static_host(&query);
@@ -190,7 +190,7 @@ fn known_hosts(names: &Names, name: &Name, family: IpFamily) -> Vec<IpAddr> {
 
 /// Merges the AAAA and A results. A name is nonexistent only if both agree, because some name
 /// servers return NXDOMAIN for a name without an IPv6 address.
-fn both(v6: Found, v4: Found) -> Found {
+fn merge_families(v6: Found, v4: Found) -> Found {
     match (v6, v4) {
         (Ok(mut v6), Ok(v4)) => {
             v6.extend(v4);
@@ -205,7 +205,7 @@ fn both(v6: Found, v4: Found) -> Found {
         }
         (Err(v6), Err(v4)) => {
             // Prefer any response to none, and a server failure to NXDOMAIN for only one family.
-            let prefers_v6 = is_silence(&v4) || (v4.is_nx_domain() && !is_silence(&v6));
+            let prefers_v6 = is_no_response(&v4) || (v4.is_nx_domain() && !is_no_response(&v6));
             Err(if prefers_v6 { v6 } else { v4 })
         }
     }
@@ -247,27 +247,28 @@ async fn other_family<E>(
 }
 
 /// After a delay, tests whether the resolver responds. Every resolver knows the root name servers.
-async fn watch(names: &Names, time_limit: Duration) -> bool {
-    tokio::time::sleep(PATIENCE.min(time_limit / 2)).await;
-    match names.ask(&Name::root(), RecordType::NS, time_limit).await {
+async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> bool {
+    tokio::time::sleep(LIVENESS_PROBE_DELAY.min(time_limit / 2)).await;
+    match names.query(&Name::root(), RecordType::NS, time_limit).await {
         Ok(_) => true,
-        Err(error) => !is_silence(&error),
+        Err(error) => !is_no_response(&error),
     }
 }
 
 /// Whether no name server responded.
-fn is_silence(error: &NetError) -> bool {
+fn is_no_response(error: &NetError) -> bool {
     !matches!(error, NetError::Dns(_))
 }
 
 fn no_server(what: &str) -> Failure {
     let text = format!("no {what} is configured on the agent's host");
-    Failure::ours(ReasonCode::AgentResolver, text)
+    Failure::inconclusive(ReasonCode::AgentResolver, text)
         .with_hint("add one to /etc/resolv.conf on the agent's host")
 }
 
 /// The hint for an unusable system resolver.
-pub(super) const RESOLVER: &str = "check the DNS servers in /etc/resolv.conf on the agent's host";
+pub(super) const RESOLVER_HINT: &str =
+    "check the DNS servers in /etc/resolv.conf on the agent's host";
 
 fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
     if let NetError::Io(error) = error
@@ -283,11 +284,11 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
             };
             Failure::down(ReasonCode::DnsNxdomain, text)
         }
-        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::ours(
+        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::inconclusive(
             ReasonCode::AgentResolver,
             "the agent's DNS resolver refused the query",
         )
-        .with_hint(RESOLVER),
+        .with_hint(RESOLVER_HINT),
         NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
             ReasonCode::DnsFailure,
             format!(
@@ -301,11 +302,11 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
             let text = format!("{host} cannot be resolved: its DNS servers did not respond");
             Failure::down(ReasonCode::DnsFailure, text)
         }
-        _ => Failure::ours(
+        _ => Failure::inconclusive(
             ReasonCode::AgentResolver,
             "the agent's DNS resolver did not respond",
         )
-        .with_hint(RESOLVER),
+        .with_hint(RESOLVER_HINT),
     }
 }
 

@@ -4,7 +4,7 @@ use http::{HeaderMap, header};
 use vigilmon_common::monitor::HttpSpec;
 use vigilmon_common::redact::{self, SentSecrets};
 
-use super::exchange::Page;
+use super::exchange::HttpResponse;
 use super::redirect::{self, Hop};
 
 /// Schemes that need several requests, so that a fixed `Authorization` header cannot satisfy them.
@@ -14,7 +14,12 @@ const SCHEMES_MAX: usize = 5;
 const QUOTED_MAX: usize = 60;
 
 /// The hint for the response `page` to the last request `hop`, if there is one that applies.
-pub(super) fn of(spec: &HttpSpec, hop: &Hop, page: &Page, secrets: &SentSecrets) -> Option<String> {
+pub(super) fn of(
+    spec: &HttpSpec,
+    hop: &Hop,
+    page: &HttpResponse,
+    secrets: &SentSecrets,
+) -> Option<String> {
     let status = page.status.as_u16();
     let header = |name: header::HeaderName| {
         let value = page.headers.get(name).filter(|value| !value.is_empty())?;
@@ -35,7 +40,7 @@ pub(super) fn of(spec: &HttpSpec, hop: &Hop, page: &Page, secrets: &SentSecrets)
                 hop.method
             )
         }),
-        _ if redirect::is_one(status) => Some(match header(header::LOCATION) {
+        _ if redirect::is_redirect(status) => Some(match header(header::LOCATION) {
             Some(location) => format!(
                 "the redirect to {} was not followed; set --follow-redirects, or --expect-status {status}",
                 secrets.quote(&secrets.url_like(&location), 2 * QUOTED_MAX)

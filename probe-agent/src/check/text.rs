@@ -20,7 +20,7 @@ const DECLARED_WITHIN: usize = 1024;
 const NFC: ComposingNormalizerBorrowed<'static> = ComposingNormalizerBorrowed::new_nfc();
 
 /// The body as NFC text. ASCII and normalized UTF-8 bodies are not copied.
-pub(super) fn of<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
+pub(super) fn decode<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
     match decoded(headers, body) {
         Cow::Borrowed(text) => composed(text),
         Cow::Owned(text) => match composed(&text) {
@@ -101,7 +101,7 @@ fn decoded<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
 fn encoding(headers: &HeaderMap, body: &[u8]) -> &'static Encoding {
     let by_header = headers
         .get(CONTENT_TYPE)
-        .and_then(|value| named(value.as_bytes(), b"charset"));
+        .and_then(|value| charset_parameter(value.as_bytes(), b"charset"));
     match by_header.or_else(|| declared(body)) {
         // Servers often label UTF-8 pages with a default charset, and single-byte text is rarely
         // valid UTF-8 by accident.
@@ -144,9 +144,9 @@ fn declared(body: &[u8]) -> Option<&'static Encoding> {
             beginning.is_some_and(|beginning| beginning.eq_ignore_ascii_case(with))
         };
         let found = if begins(b"<meta") {
-            named(tag, b"charset")
+            charset_parameter(tag, b"charset")
         } else if begins(b"<?xml") {
-            named(tag, b"encoding")
+            charset_parameter(tag, b"encoding")
         } else {
             None
         };
@@ -159,7 +159,7 @@ fn declared(body: &[u8]) -> Option<&'static Encoding> {
 }
 
 /// The charset after `key=` in a header or tag, with or without quotes.
-fn named(text: &[u8], key: &[u8]) -> Option<&'static Encoding> {
+fn charset_parameter(text: &[u8], key: &[u8]) -> Option<&'static Encoding> {
     let mut windows = text.windows(key.len());
     let at = windows.position(|window| window.eq_ignore_ascii_case(key))?;
     let value = text[at + key.len()..].trim_ascii_start();

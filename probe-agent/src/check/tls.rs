@@ -32,7 +32,7 @@ use vigilmon_common::outcome::ReasonCode;
 pub(super) use self::certificate::{identify, not_after};
 pub(super) use self::client_auth::ClientAuth;
 use self::own::Cache;
-pub(super) use self::refused::{PLAIN_FIRST, wants_certificate};
+pub(super) use self::refused::{STARTTLS_HINT, client_certificate_alert};
 use self::trust::{Earliest, Trust};
 use self::verifier::Verifier;
 use super::failure::Failure;
@@ -43,7 +43,7 @@ use super::trace::{Phase, Trace};
 pub(super) struct Tls {
     base: ClientConfig,
     trust: Arc<Trust>,
-    own: Cache,
+    monitor_certificates: Cache,
 }
 
 /// The server of a handshake, and the monitor's TLS settings.
@@ -91,7 +91,7 @@ impl Tls {
         Ok(Self {
             base,
             trust,
-            own: Cache::default(),
+            monitor_certificates: Cache::default(),
         })
     }
 
@@ -108,7 +108,7 @@ impl Tls {
         };
         let connected = self.handshake_for(protocols, stream, peer, trace).await;
         // HTTP has no STARTTLS.
-        connected.map_err(|failure| match failure.hint == PLAIN_FIRST {
+        connected.map_err(|failure| match failure.hint == STARTTLS_HINT {
             true => failure.with_hint("if the server does not use TLS on this port, use http://"),
             false => failure,
         })
@@ -123,7 +123,7 @@ impl Tls {
         peer: Peer<'_>,
         trace: &mut Trace,
     ) -> Result<TlsStream<TcpStream>, Failure> {
-        let own = self.own.read(peer.own, &self.trust)?;
+        let own = self.monitor_certificates.read(peer.own, &self.trust)?;
         let host = peer.host;
         trace.enter(Phase::Tls);
         // IPv6 addresses are bracketed in URLs, but not in certificates.

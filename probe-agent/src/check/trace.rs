@@ -18,7 +18,7 @@ use vigilmon_common::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::failure::Failure;
-use super::pause::Ran;
+use super::pause::RunResult;
 use super::tls;
 use crate::probe::Checked;
 
@@ -105,7 +105,7 @@ impl Trace {
     /// be attributed to the target.
     pub(super) fn conclude<T>(
         &self,
-        ran: Ran<Result<T, Failure>>,
+        ran: RunResult<Result<T, Failure>>,
         timeout: Duration,
     ) -> Result<T, Box<Checked>> {
         let (outcome, hint) = match (ran.paused, ran.done) {
@@ -139,7 +139,7 @@ impl Trace {
     }
 
     /// Builds the result of an evaluated check.
-    pub(super) fn judged(&self, verdict: Verdict) -> Checked {
+    pub(super) fn to_checked(&self, verdict: Verdict) -> Checked {
         let observation = match verdict.outcome {
             Outcome::Up => None,
             Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => {

@@ -130,7 +130,10 @@ fn check_coordinators(
             refuse(place, &error);
         }
     }
-    let texts: Vec<&str> = setting.iter().map(|setting| setting.value.as_str()).collect();
+    let texts: Vec<&str> = setting
+        .iter()
+        .map(|setting| setting.value.as_str())
+        .collect();
     Coordinators::parse(&texts).ok()
 }
 
@@ -265,7 +268,9 @@ fn check_format(setting: Option<Given<String>>, problems: &mut Problems) -> Form
         Some("json") => Format::Json,
         Some(other) => {
             let message = format!("unknown log format `{other}`");
-            let place = setting.as_ref().map_or("", |setting| setting.place.as_str());
+            let place = setting
+                .as_ref()
+                .map_or("", |setting| setting.place.as_str());
             problems.add(place, message, "use text or json");
             Format::Text
         }

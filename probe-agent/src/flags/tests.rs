@@ -17,7 +17,7 @@ fn parse(line: &[&str]) -> Flags {
 }
 
 #[test]
-fn the_least_that_an_agent_needs_is_a_coordinator_a_region_and_a_token() {
+fn a_coordinator_a_region_and_a_token_are_sufficient() {
     let flags = parse(&[
         "--coordinator",
         "https://localhost:8441",
@@ -33,7 +33,7 @@ fn the_least_that_an_agent_needs_is_a_coordinator_a_region_and_a_token() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_said_at_once() {
+fn all_problems_are_reported_together() {
     let flags = parse(&[
         "--coordinator=http://localhost:8441",
         "--region=EU",
@@ -99,7 +99,7 @@ fn the_data_directory_comes_from_the_flag_then_the_file_then_systemd() {
 }
 
 #[test]
-fn a_secret_of_another_sort_is_refused_and_not_shown() {
+fn a_token_of_the_wrong_type_is_rejected_and_not_shown() {
     let flags = parse(&["--coordinator=https://localhost:8441", "--region=eu-west"]);
     let problems = flags.check(&token("vtk_hunter2")).unwrap_err();
     assert!(!problems.to_string().contains("hunter2"));
@@ -127,7 +127,7 @@ fn ranges_and_single_addresses_are_allowed() {
 }
 
 #[test]
-fn a_file_is_understood_and_flags_go_over_it() {
+fn flags_override_the_config_file() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("agent.toml");
     std::fs::write(folder.path().join("agent.token"), "vta_file\n").unwrap();
@@ -167,7 +167,7 @@ fn a_file_is_understood_and_flags_go_over_it() {
 }
 
 #[test]
-fn all_that_is_wrong_with_a_file_is_said_at_once_with_its_lines() {
+fn all_config_file_problems_are_reported_with_line_numbers() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("agent.toml");
     let text = "coordinator = [\n\"http://a\",\n\"fish\"]\nregion = \"EU\"\ndata_dri = \"/x\"\n\

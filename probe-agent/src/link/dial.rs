@@ -21,13 +21,13 @@ use crate::options::Options;
 
 /// The total timeout for DNS, TCP and TLS. A coordinator that has accepted the connection may be
 /// busy with a thousand others.
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The TCP connect timeout. It is short, so that a dead attempt does not delay reconnecting to a
 /// coordinator that has recovered.
-const ACCEPT_WITHIN: Duration = Duration::from_secs(2);
+const TCP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// HTTP/2 pings detect a dead connection before the session's own timeout does.
 const PING_EVERY: Duration = Duration::from_secs(10);
-const PONG_WITHIN: Duration = Duration::from_secs(10);
+const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 /// The message size limit in both directions. Snapshot parts and batches are far smaller.
 const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
@@ -45,10 +45,7 @@ pub enum InvalidLink {
     Token,
     /// The CA certificates or the URL are invalid.
     #[error("cannot use TLS with {url}: {error}")]
-    Tls {
-        url: String,
-        error: String,
-    },
+    Tls { url: String, error: String },
 }
 
 /// Dials the coordinators in turn.
@@ -62,7 +59,7 @@ pub(crate) struct Dialer {
 
 /// The connection settings for one coordinator.
 #[derive(Clone, Debug)]
-pub(crate) struct Road {
+pub(crate) struct DialTarget {
     endpoint: Endpoint,
     tunnel: Option<Tunnel>,
     token: MetadataValue<Ascii>,
@@ -121,10 +118,10 @@ impl Dialer {
     }
 
     /// The next coordinator, in round-robin order.
-    pub(crate) fn next(&mut self) -> Road {
+    pub(crate) fn next(&mut self) -> DialTarget {
         let (endpoint, tunnel) = self.endpoints[self.attempts % self.endpoints.len()].clone();
         self.attempts = self.attempts.wrapping_add(1);
-        Road {
+        DialTarget {
             endpoint,
             tunnel,
             token: self.token.clone(),
@@ -133,25 +130,25 @@ impl Dialer {
     }
 }
 
-impl Road {
+impl DialTarget {
     pub(crate) fn name(&self) -> String {
         self.endpoint.uri().to_string()
     }
 
     pub(crate) async fn open(&self) -> Result<AgentServiceClient<Channel>, String> {
-        let channel = tokio::time::timeout(CONNECT_WITHIN, self.connect())
+        let channel = tokio::time::timeout(CONNECT_TIMEOUT, self.connect())
             .await
             .map_err(|_| {
                 self.with_proxy_name(format!(
                     "connection timed out after {}s",
-                    CONNECT_WITHIN.as_secs()
+                    CONNECT_TIMEOUT.as_secs()
                 ))
             })?
             .map_err(|error| {
                 if root_cause(&error).is::<TunnelError>() {
                     innermost(&error)
                 } else {
-                    self.with_proxy_name(why(&error, self.has_join_ca))
+                    self.with_proxy_name(describe_error(&error, self.has_join_ca))
                 }
             })?;
         Ok(AgentServiceClient::new(channel)
@@ -165,7 +162,7 @@ impl Road {
         };
         // With a custom connector, this timeout also covers the tunnel and TLS. It only applies
         // to tonic's own reconnects, because the one in `open` is shorter.
-        let endpoint = self.endpoint.clone().connect_timeout(CONNECT_WITHIN * 2);
+        let endpoint = self.endpoint.clone().connect_timeout(CONNECT_TIMEOUT * 2);
         Box::pin(endpoint.connect_with_connector(tunnel)).await
     }
 
@@ -204,17 +201,17 @@ fn endpoint(url: &Url, options: &Options) -> Result<Endpoint, InvalidLink> {
     }
     let endpoint = Endpoint::from_shared(url.to_string()).map_err(|error| invalid(&error))?;
     endpoint
-        .connect_timeout(ACCEPT_WITHIN)
+        .connect_timeout(TCP_CONNECT_TIMEOUT)
         .tcp_nodelay(true)
         .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PONG_WITHIN)
+        .keep_alive_timeout(PONG_TIMEOUT)
         .keep_alive_while_idle(true)
         .tls_config(config)
         .map_err(|error| invalid(&error))
 }
 
 /// Describes a connection error, with a fix if a setting is the cause.
-fn why(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
+fn describe_error(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
     match tls::refused_name(error) {
         _ if has_join_ca && tls::is_of_unknown_authority(error) => format!(
             "the coordinator's certificate is not signed by the CA in the join token; \
@@ -241,7 +238,10 @@ fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let error = root_cause(error);
     match error.downcast_ref::<io::Error>().map(io::Error::kind) {
         Some(io::ErrorKind::TimedOut) => {
-            format!("connection timed out after {}s", ACCEPT_WITHIN.as_secs())
+            format!(
+                "connection timed out after {}s",
+                TCP_CONNECT_TIMEOUT.as_secs()
+            )
         }
         _ => error.to_string(),
     }

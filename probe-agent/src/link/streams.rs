@@ -14,7 +14,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
-use super::dial::Road;
+use super::dial::DialTarget;
 
 /// The capacity of the send queue. Credits keep results far below it, and the vote summary of the
 /// largest assignment fits. A stream whose queue fills up is broken.
@@ -25,11 +25,11 @@ const OUTBOUND_MAX: usize = 2048;
 pub(crate) struct Event {
     /// The stream's number.
     pub(crate) stream: u64,
-    pub(crate) what: Happened,
+    pub(crate) kind: StreamEventKind,
 }
 
 #[derive(Debug)]
-pub(crate) enum Happened {
+pub(crate) enum StreamEventKind {
     /// The coordinator was reached; the session may begin.
     Opened(AgentServiceClient<Channel>),
     Received(Box<CoordinatorMessage>),
@@ -62,11 +62,11 @@ pub(crate) enum Cause {
 pub(crate) struct Connection {
     pub(crate) stream: u64,
     pub(crate) coordinator: String,
-    road: Road,
+    target: DialTarget,
     client: Option<AgentServiceClient<Channel>>,
     outbound: Option<mpsc::Sender<v1::AgentMessage>>,
     end: CancellationToken,
-    _ends_with_this: DropGuard,
+    _cancel_on_drop: DropGuard,
 }
 
 /// The backfill stream. Dropping it cancels the stream immediately.
@@ -79,13 +79,13 @@ pub(crate) struct Backfill {
 
 /// The send queue is full, so the stream is considered broken.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Jammed;
+pub(crate) struct QueueFull;
 
 impl Connection {
     /// Spawns a task that connects and runs the session stream.
     pub(crate) fn open(
         stream: u64,
-        target: Road,
+        target: DialTarget,
         events: mpsc::Sender<Event>,
         supervisor: &Supervisor,
     ) -> Self {
@@ -94,17 +94,17 @@ impl Connection {
         let connection = Self {
             stream,
             coordinator: target.name(),
-            road: target.clone(),
+            target: target.clone(),
             client: None,
             outbound: Some(outbound),
             end: cancel.clone(),
-            _ends_with_this: cancel.clone().drop_guard(),
+            _cancel_on_drop: cancel.clone().drop_guard(),
         };
         supervisor.spawn("agent session", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
             let ran = cancel.run_until_cancelled(session(&target, messages, &reporter));
             if let Some(End { cause, error }) = ran.await {
-                reporter.tell(Happened::Ended { cause, error }).await;
+                reporter.send(StreamEventKind::Ended { cause, error }).await;
             }
             Ok(())
         });
@@ -115,7 +115,7 @@ impl Connection {
         self.client = Some(client);
     }
 
-    pub(crate) fn send(&self, message: v1::AgentMessage) -> Result<(), Jammed> {
+    pub(crate) fn send(&self, message: v1::AgentMessage) -> Result<(), QueueFull> {
         match &self.outbound {
             Some(outbound) => enqueue(outbound, message),
             None => Ok(()),
@@ -136,7 +136,7 @@ impl Connection {
         supervisor: &Supervisor,
     ) -> Option<Backfill> {
         let client = self.client.clone()?;
-        let target = self.road.clone();
+        let target = self.target.clone();
         let (outbound, messages) = mpsc::channel(OUTBOUND_MAX);
         let cancel = self.end.child_token();
         let backfill = Backfill {
@@ -152,9 +152,10 @@ impl Connection {
             .expect("an empty queue takes a message");
         supervisor.spawn("agent backfill", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
-            let ran = cancel.run_until_cancelled(fill_back(&target, client, messages, &reporter));
+            let ran =
+                cancel.run_until_cancelled(run_backfill(&target, client, messages, &reporter));
             if let Some(End { error, .. }) = ran.await {
-                reporter.tell(Happened::BackfillEnded(error)).await;
+                reporter.send(StreamEventKind::BackfillEnded(error)).await;
             }
             Ok(())
         });
@@ -163,7 +164,7 @@ impl Connection {
 }
 
 impl Backfill {
-    pub(crate) fn send(&self, batch: v1::ResultBatch) -> Result<(), Jammed> {
+    pub(crate) fn send(&self, batch: v1::ResultBatch) -> Result<(), QueueFull> {
         self.put(v1::backfill_message::Message::Results(batch))
     }
 
@@ -172,7 +173,7 @@ impl Backfill {
         let _ = self.end.disarm();
     }
 
-    fn put(&self, message: v1::backfill_message::Message) -> Result<(), Jammed> {
+    fn put(&self, message: v1::backfill_message::Message) -> Result<(), QueueFull> {
         let message = v1::BackfillMessage {
             message: Some(message),
         };
@@ -181,10 +182,10 @@ impl Backfill {
 }
 
 /// A closed queue is not an error: the stream has ended, and its task reports the actual cause.
-fn enqueue<T>(outbound: &mpsc::Sender<T>, message: T) -> Result<(), Jammed> {
+fn enqueue<T>(outbound: &mpsc::Sender<T>, message: T) -> Result<(), QueueFull> {
     match outbound.try_send(message) {
         Ok(()) | Err(TrySendError::Closed(_)) => Ok(()),
-        Err(TrySendError::Full(_)) => Err(Jammed),
+        Err(TrySendError::Full(_)) => Err(QueueFull),
     }
 }
 
@@ -195,10 +196,10 @@ struct Reporter {
 }
 
 impl Reporter {
-    async fn tell(&self, kind: Happened) {
+    async fn send(&self, kind: StreamEventKind) {
         let stream = self.stream;
         // Sending fails only if the runner has stopped.
-        let _ = self.events.send(Event { stream, what: kind }).await;
+        let _ = self.events.send(Event { stream, kind }).await;
     }
 }
 
@@ -209,7 +210,7 @@ struct End {
 }
 
 impl End {
-    fn because(error: impl Into<String>) -> Self {
+    fn connection_error(error: impl Into<String>) -> Self {
         Self {
             cause: Cause::Connection,
             error: error.into(),
@@ -221,7 +222,7 @@ impl From<Status> for End {
     fn from(status: Status) -> Self {
         // The coordinator did not see this request, so it has not rejected the agent.
         if let Some(error) = ProxyError::from_status(&status) {
-            return Self::because(format!("{error}; {}", error.hint()));
+            return Self::connection_error(format!("{error}; {}", error.hint()));
         }
         // The codes documented in agent.proto, plus `Unimplemented` from a server without the agent
         // service.
@@ -241,16 +242,16 @@ impl From<Status> for End {
 }
 
 async fn session(
-    target: &Road,
+    target: &DialTarget,
     messages: mpsc::Receiver<v1::AgentMessage>,
     reporter: &Reporter,
 ) -> End {
     let mut client = match target.open().await {
         Ok(client) => client,
-        Err(error) => return End::because(error),
+        Err(error) => return End::connection_error(error),
     };
     // Report this first, because the coordinator may not respond until it receives Hello.
-    reporter.tell(Happened::Opened(client.clone())).await;
+    reporter.send(StreamEventKind::Opened(client.clone())).await;
     let request = target.request(ReceiverStream::new(messages));
     let mut inbound = match client.session(request).await {
         Ok(response) => response.into_inner(),
@@ -262,14 +263,18 @@ async fn session(
             Err(end) => return end,
         };
         match coordinator_message_from_wire(wire) {
-            Ok(message) => reporter.tell(Happened::Received(Box::new(message))).await,
-            Err(invalid) => return End::because(invalid.to_string()),
+            Ok(message) => {
+                reporter
+                    .send(StreamEventKind::Received(Box::new(message)))
+                    .await
+            }
+            Err(invalid) => return End::connection_error(invalid.to_string()),
         }
     }
 }
 
-async fn fill_back(
-    target: &Road,
+async fn run_backfill(
+    target: &DialTarget,
     mut client: AgentServiceClient<Channel>,
     messages: mpsc::Receiver<v1::BackfillMessage>,
     reporter: &Reporter,
@@ -285,8 +290,8 @@ async fn fill_back(
             Err(end) => return end,
         };
         match ack_from_wire(wire) {
-            Ok(ack) => reporter.tell(Happened::BackfillAcked(ack)).await,
-            Err(invalid) => return End::because(invalid.to_string()),
+            Ok(ack) => reporter.send(StreamEventKind::BackfillAcked(ack)).await,
+            Err(invalid) => return End::connection_error(invalid.to_string()),
         }
     }
 }
@@ -294,7 +299,7 @@ async fn fill_back(
 async fn next<T>(inbound: &mut Streaming<T>) -> Result<T, End> {
     match inbound.message().await {
         Ok(Some(wire)) => Ok(wire),
-        Ok(None) => Err(End::because("the coordinator closed the stream")),
+        Ok(None) => Err(End::connection_error("the coordinator closed the stream")),
         Err(status) => Err(status.into()),
     }
 }
@@ -342,7 +347,7 @@ mod tests {
     fn a_closed_queue_is_not_reported_as_full() {
         let (outbound, messages) = mpsc::channel(1);
         assert_eq!(enqueue(&outbound, 1), Ok(()));
-        assert_eq!(enqueue(&outbound, 2), Err(Jammed));
+        assert_eq!(enqueue(&outbound, 2), Err(QueueFull));
         drop(messages);
         assert_eq!(enqueue(&outbound, 3), Ok(()));
     }

@@ -30,7 +30,7 @@ fn options(urls: &[String], ca: &[u8], token: &str) -> Options {
 }
 
 #[tokio::test]
-async fn coordinators_are_tried_in_turn_and_the_first_cause_is_told() {
+async fn coordinators_are_tried_in_turn_and_the_root_cause_is_reported() {
     let fake = Fake::start().await;
     // Bound, so that nobody else gets the port; nobody listens.
     let nobody = TcpSocket::new_v4().unwrap();
@@ -61,7 +61,7 @@ async fn nobody_at_home() -> (TcpListener, Vec<TcpStream>, u16) {
 }
 
 #[tokio::test]
-async fn a_coordinator_that_is_away_is_soon_given_up_for_another_attempt() {
+async fn connecting_to_an_unresponsive_coordinator_times_out_quickly() {
     vigilmon_runtime::tls::install_provider();
     let own = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
     let (_listener, _waiting, port) = nobody_at_home().await;
@@ -72,7 +72,7 @@ async fn a_coordinator_that_is_away_is_soon_given_up_for_another_attempt() {
 }
 
 #[tokio::test]
-async fn a_coordinator_of_a_strange_authority_is_not_spoken_to() {
+async fn a_coordinator_with_an_untrusted_ca_is_rejected() {
     let fake = Fake::start().await;
     let stranger = Fake::start().await;
     let mut dialer = Dialer::new(&options(&[fake.url()], &stranger.ca, TOKEN)).unwrap();
@@ -82,7 +82,7 @@ async fn a_coordinator_of_a_strange_authority_is_not_spoken_to() {
 }
 
 #[tokio::test]
-async fn a_port_without_tls_is_told_with_the_right_one() {
+async fn a_plaintext_port_is_reported_with_the_correct_port() {
     let fake = Fake::start().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -105,7 +105,7 @@ async fn a_port_without_tls_is_told_with_the_right_one() {
 }
 
 #[tokio::test]
-async fn a_coordinator_that_is_called_by_a_name_it_does_not_have_is_told_with_the_remedy() {
+async fn a_hostname_mismatch_is_reported_with_the_fix() {
     let fake = Fake::start_named(&["localhost"]).await;
     let by_address = fake.url().replace("localhost", "127.0.0.1");
     let mut dialer = Dialer::new(&options(&[by_address], &fake.ca, TOKEN)).unwrap();
@@ -115,7 +115,7 @@ async fn a_coordinator_that_is_called_by_a_name_it_does_not_have_is_told_with_th
 }
 
 #[tokio::test]
-async fn a_token_that_the_coordinator_does_not_know_is_told_as_a_refusal() {
+async fn an_unknown_token_is_reported_as_a_rejection() {
     let fake = Fake::start().await;
     let mut dialer = Dialer::new(&options(&[fake.url()], &fake.ca, "vta_unknown")).unwrap();
     let (report, mut events) = mpsc::channel(8);
@@ -124,7 +124,7 @@ async fn a_token_that_the_coordinator_does_not_know_is_told_as_a_refusal() {
     connection.finish();
     let told = async {
         loop {
-            if let Happened::Ended { cause, error } = events.recv().await.unwrap().what {
+            if let StreamEventKind::Ended { cause, error } = events.recv().await.unwrap().kind {
                 return (cause, error);
             }
         }
@@ -139,7 +139,7 @@ async fn a_token_that_the_coordinator_does_not_know_is_told_as_a_refusal() {
 }
 
 #[test]
-fn a_token_that_cannot_be_sent_is_refused_at_the_start() {
+fn a_token_with_invalid_characters_is_rejected_at_startup() {
     let urls = ["https://localhost:8441".to_owned()];
     let refused = Dialer::new(&options(&urls, b"", "vta_\n")).unwrap_err();
     assert!(matches!(refused, InvalidLink::Token));

@@ -18,33 +18,33 @@ use crate::probe::{Checked, Probe};
 
 /// A probe needs at most its timeout plus a test of the reference servers. A check that exceeds its
 /// timeout by this much is considered hung.
-const OVERTIME: Duration = Duration::from_secs(3);
+const OVERDUE_GRACE: Duration = Duration::from_secs(3);
 /// The interval of the scan for hung checks. This timer also makes check timers cheap: tokio makes
 /// a system call whenever a new timer is the earliest, and this one expires before theirs.
-pub(super) const OVERDUE_EVERY: Duration = Duration::from_millis(200);
+pub(super) const OVERDUE_SCAN_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A placeholder. The coordinator fills in the agent's ID.
 const NO_AGENT: AgentId = AgentId::from_bytes([0; 16]);
 
 #[derive(Debug)]
-pub(super) struct Underway {
+pub(super) struct RunningCheck {
     run: DueRun,
     ticket: Ticket,
-    told: Now,
+    spawned_at: Now,
     task: AbortHandle,
 }
 
 /// A finished check. Its own task measures the duration, which therefore excludes waiting for a
 /// thread and for the runner.
 #[derive(Debug)]
-pub(super) struct Made {
+pub(super) struct FinishedCheck {
     checked: Checked,
     started: Now,
     took: Duration,
 }
 
 /// How the task of a check ended.
-pub(super) type Ended = Result<(Id, Made), JoinError>;
+pub(super) type CheckTaskResult = Result<(Id, FinishedCheck), JoinError>;
 
 impl<P: Probe> Runner<P> {
     /// Passes an input to the scheduler and performs the resulting effects.
@@ -66,7 +66,7 @@ impl<P: Probe> Runner<P> {
                     );
                     let reason = Reason::new(ReasonCode::AgentOverload, text);
                     let checked = Checked::bare(Outcome::Inconclusive(reason));
-                    self.tell(&run, now.wall, Duration::ZERO, checked);
+                    self.report_result(&run, now.wall, Duration::ZERO, checked);
                 }
                 Effect::Missed {
                     monitor,
@@ -102,40 +102,40 @@ impl<P: Probe> Runner<P> {
             let started = clock.now();
             let checked = probe.check(&spec, timeout).await;
             let took = clock.now().monotonic.saturating_sub(started.monotonic);
-            Made {
+            FinishedCheck {
                 checked,
                 started,
                 took,
             }
         });
-        let running = Underway {
+        let running = RunningCheck {
             run,
             ticket,
-            told: spawned_at,
+            spawned_at,
             task,
         };
-        self.underway.insert(running.task.id(), running);
+        self.running.insert(running.task.id(), running);
     }
 
     /// Aborts hung checks.
-    pub(super) fn end_overdue(&mut self) {
-        let next = clock::by_timers() + OVERDUE_EVERY;
+    pub(super) fn abort_overdue(&mut self) {
+        let next = clock::by_timers() + OVERDUE_SCAN_INTERVAL;
         self.overdue.as_mut().reset(next);
         let now = self.clock.now().monotonic;
-        for running in self.underway.values() {
-            if now >= running.told.monotonic + running.run.timeout + OVERTIME {
+        for running in self.running.values() {
+            if now >= running.spawned_at.monotonic + running.run.timeout + OVERDUE_GRACE {
                 running.task.abort();
             }
         }
     }
 
     /// Handles a check task that finished, panicked or was aborted.
-    pub(super) fn checked(&mut self, ended: Ended) {
+    pub(super) fn on_check_finished(&mut self, ended: CheckTaskResult) {
         let id = match &ended {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
         };
-        let Some(mut running) = self.underway.remove(&id) else {
+        let Some(mut running) = self.running.remove(&id) else {
             return;
         };
         let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
@@ -146,16 +146,16 @@ impl<P: Probe> Runner<P> {
                 "the check failed with an internal error"
             };
             let now = self.clock.now().monotonic;
-            Made {
-                checked: Checked::bare(Outcome::Inconclusive(broken(text))),
-                started: running.told,
-                took: now.saturating_sub(running.told.monotonic),
+            FinishedCheck {
+                checked: Checked::bare(Outcome::Inconclusive(internal_failure(text))),
+                started: running.spawned_at,
+                took: now.saturating_sub(running.spawned_at.monotonic),
             }
         });
         let waited = finished
             .started
             .monotonic
-            .saturating_sub(running.told.monotonic);
+            .saturating_sub(running.spawned_at.monotonic);
         running.run.lateness += waited;
         let took = finished.checked.took.unwrap_or(finished.took);
         running.ticket.record(&finished.checked.outcome);
@@ -164,13 +164,13 @@ impl<P: Probe> Runner<P> {
             true => finished.checked.inverted(),
             false => finished.checked,
         };
-        self.tell(&running.run, finished.started.wall, took, checked);
+        self.report_result(&running.run, finished.started.wall, took, checked);
         self.schedule(schedule::Input::Finished(running.ticket));
     }
 
     /// Passes a check's result to the session.
-    fn tell(&mut self, run: &DueRun, started: Time, took: Duration, checked: Checked) {
-        self.metrics.checked(checked.outcome.kind().as_str());
+    fn report_result(&mut self, run: &DueRun, started: Time, took: Duration, checked: Checked) {
+        self.metrics.record_check(checked.outcome.kind().as_str());
         let result = CheckResult {
             monitor: run.monitor,
             agent: NO_AGENT,
@@ -196,6 +196,6 @@ impl<P: Probe> Runner<P> {
     }
 }
 
-fn broken(text: &str) -> Reason {
+fn internal_failure(text: &str) -> Reason {
     Reason::new(ReasonCode::AgentOverload, text)
 }

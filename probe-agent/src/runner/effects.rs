@@ -10,7 +10,7 @@ use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
 
 use super::Runner;
-use crate::link::{Cause, Connection, Jammed};
+use crate::link::{Cause, Connection, QueueFull};
 use crate::probe::Probe;
 
 impl<P: Probe> Runner<P> {
@@ -19,8 +19,8 @@ impl<P: Probe> Runner<P> {
         let now = self.clock.now().wall;
         let mut effects = Vec::new();
         self.session.on(input, now, &mut effects);
-        self.wanted.extend(effects);
-        while let Some(effect) = self.wanted.pop_front() {
+        self.pending_effects.extend(effects);
+        while let Some(effect) = self.pending_effects.pop_front() {
             self.perform(effect);
         }
     }
@@ -32,15 +32,17 @@ impl<P: Probe> Runner<P> {
                 self.connection = None;
                 self.backfill = None;
             }
-            Effect::Disconnect => self.lost(Cause::Connection, "the agent closed the session"),
+            Effect::Disconnect => {
+                self.on_disconnect(Cause::Connection, "the agent closed the session")
+            }
             Effect::Send(message) => self.send(message),
-            Effect::Apply(change) => self.put_in_force(change),
+            Effect::Apply(change) => self.apply_assignment_change(change),
             Effect::Run(run) => self.run_now(*run),
             Effect::OpenBackfill(session) => {
                 self.streams += 1;
                 let connection = self.connection.as_ref();
                 self.backfill = connection.and_then(|connection| {
-                    let event_sender = self.report.clone();
+                    let event_sender = self.event_sender.clone();
                     connection.backfill(self.streams, session, event_sender, &self.supervisor)
                 });
             }
@@ -48,7 +50,7 @@ impl<P: Probe> Runner<P> {
                 let Some(backfill) = &self.backfill else {
                     return;
                 };
-                if backfill.send(batch_to_wire(&batch)) == Err(Jammed) {
+                if backfill.send(batch_to_wire(&batch)) == Err(QueueFull) {
                     self.backfill = None;
                     let jitter = random::fraction();
                     self.session(agent::Input::BackfillEnded { jitter });
@@ -66,7 +68,7 @@ impl<P: Probe> Runner<P> {
     fn connect(&mut self) {
         self.streams += 1;
         let endpoint = self.dialer.next();
-        let event_sender = self.report.clone();
+        let event_sender = self.event_sender.clone();
         self.connection = Some(Connection::open(
             self.streams,
             endpoint,
@@ -98,15 +100,15 @@ impl<P: Probe> Runner<P> {
             return;
         };
         let sent = self.clock.now().wall;
-        if connection.send(agent_message_to_wire(&message, sent)) == Err(Jammed) {
-            self.lost(
+        if connection.send(agent_message_to_wire(&message, sent)) == Err(QueueFull) {
+            self.on_disconnect(
                 Cause::Connection,
                 "the send queue to the coordinator is full",
             );
         }
     }
 
-    fn put_in_force(&mut self, change: Change) {
+    fn apply_assignment_change(&mut self, change: Change) {
         if change.is_restored() {
             let monitors = change.upserts.len();
             info!(
@@ -157,7 +159,7 @@ impl<P: Probe> Runner<P> {
 
     /// Whether the current effects end with [`Effect::Stop`], which logs their common cause.
     fn is_leaving(&self) -> bool {
-        matches!(self.wanted.back(), Some(Effect::Stop(_)))
+        matches!(self.pending_effects.back(), Some(Effect::Stop(_)))
     }
 
     fn leave(&mut self, reason: Leave) {

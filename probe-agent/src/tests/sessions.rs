@@ -85,7 +85,7 @@ async fn connected(agent: &Agent, wanted: bool) {
 }
 
 #[tokio::test]
-async fn an_agent_takes_its_assignment_and_streams_what_it_sees() {
+async fn an_agent_applies_its_assignment_and_streams_results() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -111,7 +111,7 @@ async fn an_agent_takes_its_assignment_and_streams_what_it_sees() {
 }
 
 #[tokio::test]
-async fn what_was_not_acked_comes_over_backfill_after_a_reconnect() {
+async fn unacknowledged_results_are_backfilled_after_a_reconnect() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -178,7 +178,7 @@ async fn keepalives_compare_the_system_clock_with_the_coordinators() {
 }
 
 #[tokio::test]
-async fn a_check_asked_for_with_an_inline_specification_is_answered() {
+async fn an_inline_on_demand_check_returns_its_result() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -209,7 +209,7 @@ async fn a_check_asked_for_with_an_inline_specification_is_answered() {
 }
 
 #[tokio::test]
-async fn a_check_that_breaks_is_the_agents_fault_and_the_agent_goes_on() {
+async fn a_panicking_check_is_inconclusive_and_the_agent_continues() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -225,7 +225,7 @@ async fn a_check_that_breaks_is_the_agents_fault_and_the_agent_goes_on() {
 }
 
 #[tokio::test]
-async fn a_check_that_does_not_end_is_the_agents_fault() {
+async fn a_hung_check_is_inconclusive() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -244,7 +244,7 @@ async fn a_check_that_does_not_end_is_the_agents_fault() {
 }
 
 #[tokio::test]
-async fn a_target_by_a_denied_address_is_rejected_by_name() {
+async fn a_monitor_with_a_denied_address_is_reported_as_rejected() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -271,7 +271,7 @@ async fn a_target_by_a_denied_address_is_rejected_by_name() {
 }
 
 #[tokio::test]
-async fn an_agent_that_was_replaced_leaves_for_good() {
+async fn a_replaced_agent_does_not_reconnect() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
@@ -287,7 +287,7 @@ async fn an_agent_that_was_replaced_leaves_for_good() {
 }
 
 #[tokio::test]
-async fn a_check_that_hangs_does_not_hold_up_the_end() {
+async fn a_hung_check_does_not_block_shutdown() {
     let mut fake = Fake::start().await;
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;

@@ -50,7 +50,7 @@ fn kind_to_wire(kind: &ChannelKind) -> Kind {
                 .iter()
                 .map(|(name, value)| v1::Header {
                     name: name.clone(),
-                    value: shown(value),
+                    value: masked_value(value),
                 })
                 .collect(),
         }),
@@ -59,7 +59,7 @@ fn kind_to_wire(kind: &ChannelKind) -> Kind {
         } => post_to_wire(service, masked()).unwrap_or_else(|| {
             let settings = settings
                 .iter()
-                .map(|(name, value)| (name.clone(), shown(value)));
+                .map(|(name, value)| (name.clone(), masked_value(value)));
             Kind::Service(v1::ServiceChannel {
                 name: service.name.to_owned(),
                 settings: settings.collect(),
@@ -70,7 +70,7 @@ fn kind_to_wire(kind: &ChannelKind) -> Kind {
     }
 }
 
-fn shown(value: &StoredValue) -> String {
+fn masked_value(value: &StoredValue) -> String {
     match value {
         StoredValue::Plain(text) => text.clone(),
         StoredValue::Secret(_) => MASK.to_owned(),

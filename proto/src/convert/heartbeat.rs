@@ -115,7 +115,8 @@ pub fn edited_noting(
     let mut draft = draft_noting(&name, &after.spec.unwrap_or_default(), problems);
     draft.annotations = annotations::updated(draft.annotations, &stored.annotations, mask);
     draft.depends_on = dependencies::updated(draft.depends_on, &stored.depends_on, mask);
-    let sets_expression = |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
+    let sets_expression =
+        |path: &&str| ["spec", "spec.cron", "spec.cron.expression"].contains(path);
     if let Schedule::Every(every) = stored.schedule
         && draft.cron.is_some()
         && !paths.iter().any(sets_expression)

@@ -7,7 +7,7 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
 use vigilmon_common::problem::Problems;
 
-use super::cut;
+use super::truncate;
 use crate::DESCRIPTORS;
 
 /// Whether an update with this mask sets a field of `spec`.
@@ -66,7 +66,7 @@ pub(super) fn merge<M: Message + Default>(
             .iter()
             .any(|field| path.split('.').next() == Some(field));
         if !is_writable || !copy(path, &update, &mut merged) {
-            let path = cut((*path).to_owned(), 60);
+            let path = truncate((*path).to_owned(), 60);
             let object = match message.trim_start_matches("vigilmon.v1.") {
                 "StatusPage" => "status page".to_owned(),
                 name => name.to_lowercase(),
@@ -104,7 +104,7 @@ fn copy(path: &str, update: &DynamicMessage, merged: &mut DynamicMessage) -> boo
             merged.clear_field(&field);
             true
         }
-        Some(subpath) if has_named_fields(&field) => {
+        Some(subpath) if has_maskable_subfields(&field) => {
             let update = update.get_field(&field);
             match (&*update, merged.get_field_mut(&field)) {
                 (Value::Message(update), Value::Message(merged)) => copy(subpath, update, merged),
@@ -117,7 +117,7 @@ fn copy(path: &str, update: &DynamicMessage, merged: &mut DynamicMessage) -> boo
 
 /// Whether a mask may select subfields, as it may for a specification and its check type or
 /// schedule. Other values, such as durations and credentials, are replaced whole.
-fn has_named_fields(field: &FieldDescriptor) -> bool {
+fn has_maskable_subfields(field: &FieldDescriptor) -> bool {
     let kind = field.kind();
     let is_ours = kind
         .as_message()

@@ -144,7 +144,7 @@ pub fn span(span: &prost_types::Duration) -> Option<Duration> {
 }
 
 /// Truncates a string to at most `max` bytes, at a character boundary.
-pub(crate) fn cut(mut text: String, max: usize) -> String {
+pub(crate) fn truncate(mut text: String, max: usize) -> String {
     if text.len() > max {
         let mut end = max;
         while !text.is_char_boundary(end) {

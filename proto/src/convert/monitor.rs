@@ -41,7 +41,11 @@ pub fn draft_over(
         kind: wire.kind.clone(),
         ..v1::MonitorSpec::default()
     };
-    secrets::restore(&mut check, stored.map(|stored| &stored.kind), &mut check_problems);
+    secrets::restore(
+        &mut check,
+        stored.map(|stored| &stored.kind),
+        &mut check_problems,
+    );
     let kind = check.kind.as_ref();
     let kind = kind.and_then(|kind| kind_draft_from_wire(kind, &mut check_problems));
     if let Some(kind) = &kind {
@@ -147,12 +151,12 @@ fn merged(
 #[must_use]
 pub fn spec_to_edit(spec: &MonitorSpec) -> v1::MonitorSpec {
     let mut wire = spec_to_wire(spec, &|_| None);
-    leave_open(&mut wire, spec);
+    unset_derived_defaults(&mut wire, spec);
     wire
 }
 
 /// Unsets defaults that depend on other fields, so that they are derived again after an edit.
-fn leave_open(wire: &mut v1::MonitorSpec, spec: &MonitorSpec) {
+fn unset_derived_defaults(wire: &mut v1::MonitorSpec, spec: &MonitorSpec) {
     if let (Some(WireKind::Http(wire)), Some(http)) = (&mut wire.kind, spec.kind.http())
         && http.follow_redirects == HttpSpec::default_redirects(&http.expect_status)
     {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::outcome::{Outcome, OutcomeKind, REASON_TEXT_MAX, Reason};
 use vigilmon_common::result::{EXCERPT_MAX, Observation, Phases};
 
-use super::{InvalidMessage, cut, micros, time, timestamp};
+use super::{InvalidMessage, micros, time, timestamp, truncate};
 use crate::v1;
 
 /// Longest address in an observation, in bytes.
@@ -87,7 +87,7 @@ impl TryFrom<v1::Reason> for Reason {
     type Error = InvalidMessage;
     fn try_from(wire: v1::Reason) -> Result<Self, InvalidMessage> {
         let code = wire.code.parse().map_err(|_| {
-            let shown = cut(wire.code.clone(), REASON_TEXT_MAX);
+            let shown = truncate(wire.code.clone(), REASON_TEXT_MAX);
             let problem = format!("this version does not support the reason code `{shown}`");
             InvalidMessage::new("Reason", "code", problem)
         })?;
@@ -140,19 +140,19 @@ impl TryFrom<v1::Observation> for Observation {
     fn try_from(wire: v1::Observation) -> Result<Self, InvalidMessage> {
         Ok(Self {
             status_code: status_code("Observation", wire.status_code)?,
-            address: cut(wire.address, ADDRESS_MAX),
-            body_excerpt: cut(wire.body_excerpt, EXCERPT_MAX),
+            address: truncate(wire.address, ADDRESS_MAX),
+            body_excerpt: truncate(wire.body_excerpt, EXCERPT_MAX),
             assertions: lines(wire.assertions),
             redirects: lines(wire.redirects),
             certificate_not_after: wire.certificate_not_after.as_ref().map(time),
-            hint: cut(wire.hint, LINE_MAX),
+            hint: truncate(wire.hint, LINE_MAX),
         })
     }
 }
 
 fn lines(lines: Vec<String>) -> Vec<String> {
     let bounded = lines.into_iter().take(LINES_MAX);
-    bounded.map(|line| cut(line, LINE_MAX)).collect()
+    bounded.map(|line| truncate(line, LINE_MAX)).collect()
 }
 
 fn status_code(message: &'static str, code: Option<u32>) -> Result<Option<u16>, InvalidMessage> {

@@ -14,12 +14,12 @@ use super::{duration, span};
 use crate::v1;
 
 /// The maximum number of unrouted names in a response.
-const UNHEARD_MAX: usize = 100;
+const UNROUTED_NAMES_MAX: usize = 100;
 
 /// The unrouted monitors and heartbeats for a response, or `None` if there are none.
 #[must_use]
 pub fn unheard_to_wire(unheard: &Unheard) -> Option<v1::Unheard> {
-    let names = unheard.names.iter().take(UNHEARD_MAX);
+    let names = unheard.names.iter().take(UNROUTED_NAMES_MAX);
     (!unheard.names.is_empty()).then(|| v1::Unheard {
         names: names.map(ToString::to_string).collect(),
         count: u32::try_from(unheard.names.len()).unwrap_or(u32::MAX),
@@ -33,18 +33,30 @@ pub fn explanation_to_wire(explanation: &Explanation, routing: &Routing) -> v1::
     v1::RouteExplanation {
         scope: v1::Scope::from(explanation.scope).into(),
         severity: v1::Severity::from(explanation.severity).into(),
-        heard: explanation.heard.iter().map(|h| heard(h, routing)).collect(),
-        passed: explanation.passed.iter().map(|p| passed(p, routing)).collect(),
+        heard: explanation
+            .heard
+            .iter()
+            .map(|h| recipient_to_wire(h, routing))
+            .collect(),
+        passed: explanation
+            .passed
+            .iter()
+            .map(|p| skipped_route_to_wire(p, routing))
+            .collect(),
         event: explanation.warning.unwrap_or_default().to_owned(),
     }
 }
 
-fn heard(recipient: &Heard, routing: &Routing) -> v1::HeardBy {
+fn recipient_to_wire(recipient: &Heard, routing: &Routing) -> v1::HeardBy {
     let channel = routing.channels.get(&recipient.channel);
     v1::HeardBy {
         channel: channel_name(recipient.channel, routing),
         after: recipient.after.map(duration),
-        by: recipient.by.iter().map(|by| picked_by(*by, routing)).collect(),
+        by: recipient
+            .by
+            .iter()
+            .map(|by| picked_by(*by, routing))
+            .collect(),
         events: recipient.events.clone(),
         held: String::new(),
         disabled: channel.and_then(|c| c.disabled.clone()).unwrap_or_default(),
@@ -67,7 +79,7 @@ fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
     }
 }
 
-fn passed(skipped: &Passed, routing: &Routing) -> v1::PassedRoute {
+fn skipped_route_to_wire(skipped: &Passed, routing: &Routing) -> v1::PassedRoute {
     let because = skipped.because.iter().map(|because| v1::PassedBecause {
         matcher: because.matcher.to_owned(),
         text: because.text.clone(),

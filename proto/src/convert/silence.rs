@@ -12,7 +12,7 @@ use super::{duration, span, timestamp};
 use crate::v1;
 
 /// The number of upcoming windows in a response.
-const NEXT: usize = 3;
+const UPCOMING_WINDOWS: usize = 3;
 
 /// Converts a request to a draft.
 ///
@@ -125,7 +125,11 @@ pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::S
                 .collect(),
         }),
         schedule: silence.schedule.to_string(),
-        next: silence.windows_after(now).take(NEXT).map(window).collect(),
+        next: silence
+            .windows_after(now)
+            .take(UPCOMING_WINDOWS)
+            .map(window)
+            .collect(),
         active: silence.holds_until(now).is_some(),
         creator: silence.created_by.clone(),
         create_time: Some(timestamp(silence.created_at)),

@@ -25,21 +25,21 @@ const SENT: Time = Time::from_millis(1_800_000_000_000);
 
 proptest! {
     #[test]
-    fn what_an_agent_says_arrives_as_it_was_said(message in any::agent_message()) {
+    fn agent_messages_round_trip(message in any::agent_message()) {
         let bytes = agent_message_to_wire(&message, SENT).encode_to_vec();
         let wire = v1::AgentMessage::decode(&bytes[..]).unwrap();
         prop_assert_eq!(agent_message_from_wire(wire, AGENT, SENT), Ok(message));
     }
 
     #[test]
-    fn what_the_coordinator_says_arrives_as_it_was_said(message in any::coordinator_message()) {
+    fn coordinator_messages_round_trip(message in any::coordinator_message()) {
         let bytes = coordinator_message_to_wire(&message).encode_to_vec();
         let wire = v1::CoordinatorMessage::decode(&bytes[..]).unwrap();
         prop_assert_eq!(coordinator_message_from_wire(wire), Ok(message));
     }
 
     #[test]
-    fn any_bytes_are_refused_or_read_but_never_end_the_process(bytes in vec(any::<u8>(), 0..200)) {
+    fn decoding_arbitrary_bytes_never_panics(bytes in vec(any::<u8>(), 0..200)) {
         if let Ok(wire) = v1::AgentMessage::decode(&bytes[..]) {
             let _ = agent_message_from_wire(wire, AGENT, SENT);
         }
@@ -49,7 +49,7 @@ proptest! {
     }
 
     #[test]
-    fn what_was_masked_is_kept_when_it_comes_back(spec in any::http()) {
+    fn masked_secrets_are_restored_when_sent_back(spec in any::http()) {
         let stored = Kind::Http(Box::new(spec));
         let mut wire = secrets::masked(&stored);
         let Some(v1::monitor_spec::Kind::Http(masked)) = &wire.kind else {
@@ -100,7 +100,7 @@ fn ages_are_counted_back_from_the_receipt() {
 }
 
 #[test]
-fn an_unreadable_result_is_told_by_its_number_and_the_others_are_read() {
+fn an_undecodable_result_is_reported_by_sequence_number_and_the_rest_are_decoded() {
     let good = result_to_wire(&a_result(Outcome::Up), SENT);
     let bad = [
         v1::Result {
@@ -149,7 +149,7 @@ fn an_unreadable_result_is_told_by_its_number_and_the_others_are_read() {
 }
 
 #[test]
-fn a_batch_cannot_be_numbered_past_the_end_or_from_zero() {
+fn zero_and_overflowing_sequence_numbers_are_rejected() {
     let results = vec![v1::Result::default()];
     for first_seq in [0, u64::MAX] {
         let wire = v1::ResultBatch {
@@ -182,7 +182,7 @@ fn a_monitor_of_an_unknown_kind_is_rejected_and_counts_in_the_digest() {
 }
 
 #[test]
-fn texts_from_an_agent_are_cut_to_their_bound() {
+fn strings_from_an_agent_are_truncated_to_their_limits() {
     let mut wire = result_to_wire(&a_result(Outcome::Up), SENT);
     let long = "ä".repeat(100_000);
     wire.observation = Some(Box::new(v1::Observation {
@@ -199,7 +199,7 @@ fn texts_from_an_agent_are_cut_to_their_bound() {
 }
 
 #[test]
-fn a_mask_that_stands_for_nothing_is_a_problem() {
+fn a_placeholder_without_a_stored_secret_is_rejected() {
     let mut problems = Problems::none();
     let draft = HttpDraft {
         url: Some("https://example.com/?key=one".to_owned()),
@@ -221,7 +221,7 @@ fn a_mask_that_stands_for_nothing_is_a_problem() {
 }
 
 #[test]
-fn an_agent_reads_what_the_coordinator_meant() {
+fn an_agent_decodes_the_check_that_the_coordinator_encoded() {
     let draft = HttpDraft {
         url: Some("https://example.com/health".to_owned()),
         bearer: Some("token".into()),
@@ -232,7 +232,7 @@ fn an_agent_reads_what_the_coordinator_meant() {
 }
 
 #[test]
-fn times_and_spans_survive_and_broken_ones_are_refused_or_brought_back() {
+fn times_and_durations_round_trip_and_invalid_ones_are_rejected_or_clamped() {
     for millis in [0, 1, 999, -1, -1001, 1_800_000_000_123] {
         let at = Time::from_millis(millis);
         assert_eq!(time(&timestamp(at)), at);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use vigilmon_common::time::Time;
 use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate};
 
-use super::cut;
+use super::truncate;
 use crate::v1;
 
 /// The longest subject or issuer, in bytes.
@@ -74,7 +74,7 @@ impl From<v1::CheckTrace> for CheckTrace {
 }
 
 fn name(text: String) -> String {
-    let mut text = cut(text, NAME_MAX);
+    let mut text = truncate(text, NAME_MAX);
     text.retain(|c| !c.is_control());
     text
 }

@@ -95,7 +95,7 @@ pub static DISCORD: Table<v1::Channel> = Table {
 pub static WEBHOOK: Table<v1::Channel> = Table {
     what: "a webhook channel",
     keys: &[
-        key("url", Secret(kind!(Webhook, "webhook", url)), "HTTP or HTTPS URL of the endpoint").needed()
+        key("url", Secret(kind!(Webhook, "webhook", url)), "HTTP or HTTPS URL of the endpoint").required()
             .flag_with_help("--webhook <URL>", "URL that receives signed webhooks; accepts @FILE or env:NAME"),
         key("secret", Secret(kind!(Webhook, "webhook", secret)), "Signing secret, starting with whsec_")
             .default_text("generated")
@@ -112,7 +112,7 @@ pub static WEBHOOK: Table<v1::Channel> = Table {
 pub static EMAIL: Table<v1::Channel> = Table {
     what: "an email channel",
     keys: &[
-        key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").needed()
+        key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").required()
             .flag("--email <ADDR[,ADDR]>"),
     ],
     one_of: None,
@@ -128,7 +128,7 @@ static INBOX: Table<v1::Channel> = Table {
 pub static REGION: Table<v1::Region> = Table {
     what: "a region",
     keys: &[
-        key("name", Name, "Region ID, such as us-east").needed(),
+        key("name", Name, "Region ID, such as us-east").required(),
         key("display_name", Text(field!(v1::Region, display_name)), "Name shown in notifications and on pages")
             .default_text("derived from the ID, such as US-East"),
     ],
@@ -181,7 +181,10 @@ const fn hyphenated(name: &str, flag: &'static str) -> Option<&'static str> {
     None
 }
 
-fn service_of<'a>(channel: &'a v1::Channel, definition: &Service) -> Option<&'a v1::ServiceChannel> {
+fn service_of<'a>(
+    channel: &'a v1::Channel,
+    definition: &Service,
+) -> Option<&'a v1::ServiceChannel> {
     match &channel.kind {
         Some(ChannelKind::Service(service)) if service.name == definition.name => Some(service),
         _ => None,

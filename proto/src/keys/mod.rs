@@ -308,7 +308,7 @@ const fn key<M: 'static>(name: &'static str, value: ValueType<M>, help: &'static
 /// The name of a channel, a route, a monitor or a heartbeat.
 const fn name<M: 'static>() -> Key<M> {
     let help = "Unique name: 1 to 100 letters, digits, spaces, dots, underscores and hyphens";
-    key("name", ValueType::Name, help).needed()
+    key("name", ValueType::Name, help).required()
 }
 
 impl<M: Default + 'static> Key<M> {
@@ -321,7 +321,7 @@ impl<M: Default + 'static> Key<M> {
 }
 
 impl<M: 'static> Key<M> {
-    const fn needed(mut self) -> Self {
+    const fn required(mut self) -> Self {
         self.required = true;
         self
     }
@@ -418,7 +418,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_has_no_flags_reads_of_keys() {
+    fn without_flags_replaces_flags_with_key_names() {
         for (said, read) in [
             (
                 "use --json '$.a == 1' instead",

@@ -17,7 +17,7 @@ pub static ROUTE: Table<v1::Route> = Table {
     keys: &[
         name(),
         key("match", Map(&MATCH), "Conditions that must all match"),
-        key("to", Names(route!(to)), "Channels to notify").needed()
+        key("to", Names(route!(to)), "Channels to notify").required()
             .flag("--to <CHANNEL>"),
         key("then", Steps(route!(then)), "Escalation steps for an incident that nobody acknowledges")
             .flag_with_help("--then <5m=CHANNEL>",
@@ -63,9 +63,9 @@ pub static STEP: Table<v1::RouteStep> = Table {
     keys: &[
         key("after", Duration(field!(v1::RouteStep, after)),
             "Delay after the incident opened or became global: 1s to 7d, and longer than in the previous step")
-            .needed(),
+            .required(),
         key("to", Names(field!(v1::RouteStep, to)), "Channels to notify; they must not appear earlier in the route")
-            .needed(),
+            .required(),
     ],
     one_of: None,
 };

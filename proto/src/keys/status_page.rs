@@ -15,11 +15,11 @@ macro_rules! page {
 pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
     what: "a status page",
     keys: &[
-        key("name", Name, "Last segment of the page's URL: 1 to 60 lowercase letters, digits and hyphens").needed(),
-        key("title", Text(page!(title)), "Page title").needed()
+        key("name", Name, "Last segment of the page's URL: 1 to 60 lowercase letters, digits and hyphens").required(),
+        key("title", Text(page!(title)), "Page title").required()
             .flag("--title <TEXT>"),
         key("monitors", Names(page!(monitors)),
-            "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]").needed()
+            "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]").required()
             .flag_with_help("--monitors <ENTRY>",
                 "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]; \
                 put a backslash before a comma that is part of an entry"),

@@ -10,7 +10,7 @@ use super::{Field, Key, Syntax, ValueType, Words};
 use crate::{convert, v1};
 
 /// The maximum number of characters of an invalid value that an error quotes.
-const REPEATED: usize = 40;
+const QUOTED_CHARS_MAX: usize = 40;
 
 /// A parse error for a key's value.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -176,9 +176,9 @@ impl<M: 'static> Key<M> {
         let Some(first) = texts.first() else {
             return Vec::new();
         };
-        let mut parser = Reading {
+        let mut parser = ValueParser {
             message,
-            wrong: Vec::new(),
+            errors: Vec::new(),
         };
         match &self.value {
             ValueType::Text(field)
@@ -202,12 +202,12 @@ impl<M: 'static> Key<M> {
             ValueType::Basic(field) => parser.set(field, basic(first)),
             ValueType::Word(words, field) => parser.set(field, word(words, first)),
             ValueType::Words(words, field) => parser.each(field, texts, |text| word(words, text)),
-            ValueType::Duration(field) => parser.set(field, read_span(first)),
-            ValueType::Durations(field) => parser.each(field, texts, read_span),
+            ValueType::Duration(field) => parser.set(field, parse_duration(first)),
+            ValueType::Durations(field) => parser.each(field, texts, parse_duration),
             ValueType::Count(field) => {
                 let count = scalar::count(first).ok_or_else(|| {
                     Unreadable::new(
-                        format!("`{}` is not a whole number", cut(first)),
+                        format!("`{}` is not a whole number", truncate(first)),
                         "use a number such as 3",
                     )
                 });
@@ -232,21 +232,21 @@ impl<M: 'static> Key<M> {
             ValueType::Steps(field) => parser.each(field, texts, step),
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
         }
-        parser.wrong
+        parser.errors
     }
 }
 
 /// A message that is being filled in, and the parse errors so far.
-struct Reading<'a, M> {
+struct ValueParser<'a, M> {
     message: &'a mut M,
-    wrong: Vec<Unreadable>,
+    errors: Vec<Unreadable>,
 }
 
-impl<M> Reading<'_, M> {
+impl<M> ValueParser<'_, M> {
     fn set<T>(&mut self, field: &Field<M, T>, read: Result<T, Unreadable>) {
         match read {
             Ok(value) => (field.set)(self.message, value),
-            Err(error) => self.wrong.push(error),
+            Err(error) => self.errors.push(error),
         }
     }
 
@@ -258,7 +258,7 @@ impl<M> Reading<'_, M> {
     ) {
         let read = texts.iter().filter_map(|text| {
             let one = read(text);
-            one.map_err(|error| self.wrong.push(error)).ok()
+            one.map_err(|error| self.errors.push(error)).ok()
         });
         let values = read.collect();
         (field.set)(self.message, values);
@@ -270,15 +270,15 @@ impl<M> Reading<'_, M> {
             let (key, value) = match label(text) {
                 Ok(label) => label,
                 Err(error) => {
-                    self.wrong.push(error);
+                    self.errors.push(error);
                     continue;
                 }
             };
-            let shown = cut(key.trim());
+            let shown = truncate(key.trim());
             let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
             if labels.insert(key, value).is_some() {
                 let message = format!("`{shown}` is specified twice");
-                self.wrong
+                self.errors
                     .push(Unreadable::new(message, "specify each label only once"));
             }
         }
@@ -290,14 +290,14 @@ fn span(wire: &prost_types::Duration) -> Option<String> {
     convert::span(wire).map(duration::format)
 }
 
-fn read_span(text: &str) -> Result<prost_types::Duration, Unreadable> {
+fn parse_duration(text: &str) -> Result<prost_types::Duration, Unreadable> {
     let span = duration::parse(text.trim());
     let span = span.map_err(|error| Unreadable::new(error.to_string(), ""));
     span.map(convert::duration)
 }
 
-fn cut(text: &str) -> String {
-    text.chars().take(REPEATED).collect()
+fn truncate(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_at_every_key_comes_back_as_texts() {
+    fn every_key_round_trips_through_strings() {
         let counts = [
             every_key_comes_back(&MONITOR),
             every_key_comes_back(&HEARTBEAT),
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_left_out_and_said() {
+    fn invalid_values_are_skipped_and_reported() {
         let read = |key: &str, texts: &[&str]| {
             let key = MONITOR.key(key).unwrap();
             let texts: Vec<String> = texts.iter().map(|text| (*text).to_owned()).collect();

@@ -78,7 +78,13 @@ impl Record {
             burst += 4 * u32::from(checks);
             per_second += f64::from(checks) / other.spec.interval.min(secs(60)).as_secs_f64();
         }
-        self.spend(sim, agent, (host, false), request.count, (burst, per_second));
+        self.spend(
+            sim,
+            agent,
+            (host, false),
+            request.count,
+            (burst, per_second),
+        );
     }
 
     /// Whether only a reconnection can have caused a request. Those may use the host's budget alone.

@@ -43,7 +43,12 @@ impl Record {
         self.alerts.get(&incident)?.notified_at[receiver]
     }
 
-    pub(super) fn record_alert(&mut self, sim: &Sim, incident: &Incident, new_transitions: &[Transition]) {
+    pub(super) fn record_alert(
+        &mut self,
+        sim: &Sim,
+        incident: &Incident,
+        new_transitions: &[Transition],
+    ) {
         let Subject::Monitor(facts) = &incident.subject else {
             return;
         };

@@ -102,7 +102,13 @@ impl Record {
         })
     }
 
-    fn of_monitor(&mut self, sim: &Sim, number: usize, incident: &Incident, new_transitions: &[Transition]) {
+    fn of_monitor(
+        &mut self,
+        sim: &Sim,
+        number: usize,
+        incident: &Incident,
+        new_transitions: &[Transition],
+    ) {
         let (now, name) = (sim.now(), &sim.world.monitors[number].spec.name);
         let monitor = &self.monitors[number];
         sim.require(
@@ -443,7 +449,12 @@ impl Record {
                         .iter()
                         .zip(&self.started_at)
                         .any(|(&from, &until)| touches(from, until))
-                    && world.regions_of(spec).into_iter().filter(is_healthy).count() >= required(spec)
+                    && world
+                        .regions_of(spec)
+                        .into_iter()
+                        .filter(is_healthy)
+                        .count()
+                        >= required(spec)
                 {
                     let was_down = monitor.turns.iter().filter(|&&at| at <= due).count() % 2 == 1;
                     sim.require(

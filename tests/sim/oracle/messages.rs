@@ -135,12 +135,14 @@ impl Messages {
             .values()
             .filter(|other| other.row.subject == subject && other.row.channel == row.channel);
         require(
-            related.clone()
+            related
+                .clone()
                 .all(|other| other.row.seq >= row.seq || other.received_at.is_some()),
             "messages of an incident come in order",
         );
         require(
-            related.any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
+            related
+                .any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
             "the first message of an incident is its opening",
         );
     }

@@ -140,9 +140,10 @@ impl Scene {
     #[track_caller]
     pub(crate) fn wait_for(&self, kind: &str, monitor: &str) -> Delivery {
         let description = format!("{kind} of {monitor}");
-        self.receiver.wait_for(HOOK, &description, SOON, |delivery| {
-            delivery.kind() == kind && delivery.monitor() == monitor
-        })
+        self.receiver
+            .wait_for(HOOK, &description, SOON, |delivery| {
+                delivery.kind() == kind && delivery.monitor() == monitor
+            })
     }
 
     /// Waits for an email whose subject has this prefix and contains the target.

@@ -55,7 +55,12 @@ impl<'a> Visit<'a> {
 
     /// Submits a page's form with its prefilled values, except for `overrides`.
     #[track_caller]
-    pub(crate) fn send_form(&self, path: &str, page: &Answer, overrides: &[(&str, &str)]) -> Answer {
+    pub(crate) fn send_form(
+        &self,
+        path: &str,
+        page: &Answer,
+        overrides: &[(&str, &str)],
+    ) -> Answer {
         let mut fields = fields(&page.body);
         fields.retain(|(name, _)| overrides.iter().all(|(overrides, _)| overrides != name));
         let overrides = overrides

@@ -68,7 +68,7 @@ fn ways() -> [String; 2] {
 }
 
 #[test]
-fn the_dashboard_works_below_a_path_passed_on_or_cut_off() {
+fn the_dashboard_works_with_a_forwarded_or_stripped_path_prefix() {
     let scene = Scene::start();
     for (way, locations) in ways().iter().enumerate() {
         let _nginx = scene.proxy(locations);
@@ -167,7 +167,7 @@ fn leads_to(scene: &Scene, browser: &Browser, page: &str) -> Vec<String> {
 }
 
 #[test]
-fn no_page_below_a_path_leads_or_reaches_out_of_it() {
+fn no_link_or_request_leaves_the_path_prefix() {
     let scene = Scene::start();
     let _nginx = scene.proxy(&ways()[0]);
     scene.up.cli().ok(&["demo", "break"]);
@@ -247,7 +247,7 @@ fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTr
 }
 
 #[test]
-fn cookies_redirects_and_probes_know_the_path() {
+fn cookies_redirects_and_probes_use_the_path_prefix() {
     let scene = Scene::start();
     let context = std::fs::read_to_string(scene.up.data().join("context.toml")).unwrap();
     let token = context

@@ -46,7 +46,7 @@ fn is_down(up: &Up) -> usize {
 }
 
 #[test]
-fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
+fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -104,7 +104,7 @@ fn a_newcomer_sees_the_site_break_be_explained_and_mend_without_a_reload() {
 }
 
 #[test]
-fn one_region_that_fails_alone_is_shown_as_that() {
+fn a_failure_in_only_one_region_is_shown() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -199,7 +199,7 @@ pub(crate) fn fits(browser: &Browser, path: &str) {
 }
 
 #[test]
-fn a_link_works_once_and_a_message_s_link_leads_through_the_sign_in() {
+fn a_sign_in_link_works_once_and_a_notification_link_redirects_through_sign_in() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     browser.open(&up.url("/agents"));
@@ -234,7 +234,7 @@ fn a_link_works_once_and_a_message_s_link_leads_through_the_sign_in() {
 }
 
 #[test]
-fn who_may_only_look_is_offered_no_deed() {
+fn a_viewer_is_offered_no_actions() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     sign_in(&up, &browser, &["--read-only"]);
@@ -248,7 +248,7 @@ fn who_may_only_look_is_offered_no_deed() {
 }
 
 #[test]
-fn response_times_are_drawn_for_each_region_and_stand_in_a_table() {
+fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);

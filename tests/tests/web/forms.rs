@@ -20,7 +20,7 @@ pub(crate) fn heading_is(browser: &Browser, what: &str) {
 }
 
 #[test]
-fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() {
+fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     let mut databases = Databases::start();
     let application = Application::flask(&databases);
     let receiver = Receiver::start();
@@ -142,7 +142,7 @@ fn whoever_follows_a_tutorial_in_the_browser_is_told_of_an_outage_and_its_end() 
 }
 
 #[test]
-fn a_url_and_a_mail_address_are_enough_to_be_told() {
+fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     let mut databases = Databases::start();
     let application = Application::litestar(&databases);
     let relay = MailServer::start();

@@ -39,7 +39,7 @@ pub(crate) fn status_is(browser: &Browser, what: &str) -> bool {
 }
 
 #[test]
-fn a_heartbeat_is_added_in_the_browser_goes_up_by_a_ping_and_down_by_silence() {
+fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     let up = Up::start(&Options::new());
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -246,7 +246,7 @@ const HOLD: &str = "window.fetch = ((send) => async (...question) => {
 
 /// A question that came when the session had ended was refused, and the browser reported an error.
 #[test]
-fn a_page_asks_nothing_more_once_somebody_signs_out() {
+fn a_page_sends_no_more_requests_after_sign_out() {
     let up = Up::start(&Options::new());
     let url = up
         .cli()

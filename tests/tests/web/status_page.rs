@@ -30,7 +30,7 @@ fn is_down(up: &Up) -> bool {
 }
 
 #[test]
-fn readers_see_an_outage_a_notice_and_the_end_without_a_reload() {
+fn visitors_see_an_outage_a_post_and_the_recovery_without_a_reload() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     apply(&up, "en");
     let browser = Browser::start();
@@ -88,7 +88,7 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
 }
 
 #[test]
-fn a_page_is_read_by_everybody_in_every_language() {
+fn a_page_is_accessible_in_every_language() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     up.cli().ok(&["demo", "break"]);
     wait::until_a_command_says("it is down", SOON, || is_down(&up));
@@ -111,7 +111,7 @@ fn a_page_is_read_by_everybody_in_every_language() {
 }
 
 #[test]
-fn a_badge_loads_in_a_page_of_another_origin_and_the_summary_answers_it() {
+fn the_badge_and_the_summary_load_cross_origin() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     apply(&up, "en");
     let badge = up.url("/status/acme/badge/Public%20API.svg?uptime=30d");

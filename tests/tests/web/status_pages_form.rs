@@ -61,7 +61,7 @@ fn heading_is(browser: &Browser, what: &str) {
 }
 
 #[test]
-fn a_newcomer_names_a_page_and_stands_before_its_url() {
+fn a_new_user_creates_a_page_and_sees_its_url() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -121,7 +121,7 @@ fn a_newcomer_names_a_page_and_stands_before_its_url() {
 }
 
 #[test]
-fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
+fn errors_appear_at_their_fields_and_the_input_is_kept() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -186,7 +186,7 @@ fn what_is_wrong_stands_at_its_field_and_nothing_typed_is_lost() {
 }
 
 #[test]
-fn who_edits_too_late_sees_what_saving_would_change() {
+fn a_conflicting_edit_shows_what_saving_would_change() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -222,7 +222,7 @@ fn who_edits_too_late_sees_what_saving_would_change() {
 }
 
 #[test]
-fn readers_are_told_something_and_viewers_cannot() {
+fn editors_can_post_updates_and_viewers_cannot() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
@@ -273,7 +273,7 @@ fn readers_are_told_something_and_viewers_cannot() {
 }
 
 #[test]
-fn its_pages_and_the_navigation_fit_a_phone() {
+fn the_management_pages_and_the_navigation_fit_a_phone() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);

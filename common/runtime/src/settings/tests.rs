@@ -13,7 +13,7 @@ fn complaints(problems: &Problems) -> Vec<String> {
 }
 
 #[test]
-fn values_come_with_the_line_that_they_stand_in() {
+fn values_record_their_line_numbers() {
     let mut settings =
         parse("data = \"d\"\n\n[http]\nlisten = \"a:1\"\nmany = [\n \"x\",\n \"y\",\n]\n");
     assert_eq!(settings.path("data").unwrap().value, Path::new("/etc/x/d"));
@@ -36,7 +36,7 @@ fn values_come_with_the_line_that_they_stand_in() {
 }
 
 #[test]
-fn everything_wrong_with_a_file_is_said_at_once_with_its_lines() {
+fn all_errors_are_reported_together_with_line_numbers() {
     let text = "lisen = 1\nlisten = 2\n[smtp\n[http]\nport = \"x\"\nlist = [1]\n[foreign]\nkey = 1\n[[region]]\nname = 1.5\n";
     let mut settings = parse(text);
     settings.text("listen");
@@ -68,7 +68,7 @@ fn everything_wrong_with_a_file_is_said_at_once_with_its_lines() {
 }
 
 #[test]
-fn a_section_that_is_written_as_a_value_is_explained_and_the_other_way_round() {
+fn confusing_sections_and_values_is_explained() {
     let mut settings = parse("http = 3\n[data]\n[empty]\n");
     settings.text("http.listen");
     settings.text("data");
@@ -91,7 +91,7 @@ fn a_section_that_is_written_as_a_value_is_explained_and_the_other_way_round() {
 }
 
 #[test]
-fn flags_go_over_the_file_and_say_so() {
+fn flags_override_the_file_and_are_recorded_as_the_source() {
     let file = || parse("listen = \"file\"\nmany = [\"file\"]\n");
     let flag = || "flag".to_owned();
     let listen = file().text_under("--listen", &Some(flag()), "listen");
@@ -112,13 +112,13 @@ fn flags_go_over_the_file_and_say_so() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_named() {
+fn an_unreadable_file_is_reported_with_its_path() {
     let settings = Settings::read(Path::new("/nowhere/x.toml"));
     assert!(complaints(&settings.finish())[0].starts_with("/nowhere/x.toml: cannot read the file"));
 }
 
 #[test]
-fn values_in_quotes_and_single_texts_are_taken_as_templates_write_them() {
+fn quoted_scalars_and_single_strings_as_lists_are_accepted() {
     let mut settings = parse("checks = \"30\"\nreflection = \"False\"\nallow = \"10.0.0.0/8\"\n");
     assert_eq!(settings.number("checks").unwrap().value, "30");
     assert!(!settings.truth("reflection").unwrap().value);
@@ -129,7 +129,7 @@ fn values_in_quotes_and_single_texts_are_taken_as_templates_write_them() {
 }
 
 #[test]
-fn a_character_that_looks_like_another_is_named() {
+fn a_lookalike_character_is_identified() {
     let said = complaints(&parse("listen = “a:1”\n").finish());
     assert!(
         said[0].contains("character 10 of the line is a typographic quote (U+201C)"),

@@ -12,7 +12,7 @@ fn holds(text: &str, document: &Value) -> bool {
 }
 
 #[test]
-fn every_selected_node_must_satisfy_and_one_must_be_there() {
+fn at_least_one_node_must_be_selected_and_all_must_pass() {
     let document = json!({"checks": [{"up": true}, {"up": false}], "none": []});
     assert_eq!(
         held("$.checks[*].up == true", &document),
@@ -24,7 +24,7 @@ fn every_selected_node_must_satisfy_and_one_must_be_there() {
 }
 
 #[test]
-fn operators_compare_as_people_expect() {
+fn operators_have_their_conventional_semantics() {
     let document =
         json!({"n": 5, "f": 5.0, "s": "abc", "a": [1, "x"], "o": {"k": null}, "z": null});
     for yes in [
@@ -155,7 +155,7 @@ fn the_last_operator_outside_brackets_and_quotes_splits() {
 }
 
 #[test]
-fn a_malformed_assertion_is_refused_by_what_is_wrong_with_it() {
+fn a_malformed_assertion_gets_a_specific_error() {
     let refused = |text: &str| JsonAssertion::parse(text).unwrap_err();
     assert!(matches!(refused(""), InvalidJsonAssertion::NoOperator(_)));
     assert!(matches!(
@@ -191,7 +191,7 @@ fn a_malformed_assertion_is_refused_by_what_is_wrong_with_it() {
 }
 
 #[test]
-fn paths_that_would_overflow_the_stack_are_refused_before_they_are_parsed() {
+fn deeply_nested_paths_are_rejected_before_parsing() {
     let refused = |path: &str| JsonAssertion::parse(&format!("{path} == 1")).unwrap_err();
     let nested =
         |open: &str, close: &str, n: usize| format!("$[?{}@.a{}]", open.repeat(n), close.repeat(n));
@@ -213,7 +213,7 @@ fn paths_that_would_overflow_the_stack_are_refused_before_they_are_parsed() {
 }
 
 #[test]
-fn paths_that_would_select_far_too_much_are_refused() {
+fn expensive_paths_are_rejected() {
     let costly = [
         "$..*..*..*",
         "$[*,*,*][*,*,*][*,*,*][*,*,*][*,*,*]",
@@ -428,12 +428,12 @@ fn the_location_of_a_failure_contains_no_secret() {
 
 proptest! {
     #[test]
-    fn no_text_panics(text in ".{0,80}") {
+    fn arbitrary_input_never_panics(text in ".{0,80}") {
         let _ = JsonAssertion::parse(&text);
     }
 
     #[test]
-    fn no_near_miss_panics(text in r#"\$[\[\]().?@*,:&|!<>='"\\ a0$-]{0,60} (==|contains|exists|matches|in|missing|length >) [0-9a"\[\]]{0,4}"#) {
+    fn almost_valid_input_never_panics(text in r#"\$[\[\]().?@*,:&|!<>='"\\ a0$-]{0,60} (==|contains|exists|matches|in|missing|length >) [0-9a"\[\]]{0,4}"#) {
         if let Ok(assertion) = JsonAssertion::parse(&text) {
             let _ = assertion.judge(&json!({"a": [0, {"a": "a"}], "0": null}));
             prop_assert_eq!(JsonAssertion::parse(assertion.as_str()), Ok(assertion.clone()));

@@ -48,7 +48,7 @@ fn down(verdict: &Verdict) -> (ReasonCode, &str) {
 }
 
 #[test]
-fn an_answer_as_demanded_is_up_and_leaves_no_evidence() {
+fn a_passing_response_is_up_without_evidence() {
     let spec = spec(HttpDraft {
         contains: list(&["ok"]),
         not_contains: list(&["error"]),
@@ -96,7 +96,7 @@ fn the_first_failure_is_the_reason_and_all_are_in_the_evidence() {
 }
 
 #[test]
-fn a_keyword_that_misses_by_white_space_says_so_and_names_the_json_assertion() {
+fn a_whitespace_mismatch_suggests_a_json_assertion() {
     let spec = spec(HttpDraft {
         contains: list(&[r#""status":"ok""#]),
         ..HttpDraft::default()
@@ -113,7 +113,7 @@ fn a_keyword_that_misses_by_white_space_says_so_and_names_the_json_assertion() {
 }
 
 #[test]
-fn the_json_assertion_of_the_hint_holds_where_the_keyword_was_meant() {
+fn the_suggested_json_assertion_passes() {
     let bodies = [
         (
             r#""db":true"#,
@@ -142,7 +142,7 @@ fn the_json_assertion_of_the_hint_holds_where_the_keyword_was_meant() {
 }
 
 #[test]
-fn white_space_is_no_excuse_where_the_body_is_not_json() {
+fn a_non_json_body_gets_no_whitespace_hint() {
     let spec = spec(HttpDraft {
         contains: list(&["all good"]),
         ..HttpDraft::default()
@@ -156,7 +156,7 @@ fn white_space_is_no_excuse_where_the_body_is_not_json() {
 }
 
 #[test]
-fn a_demand_not_met_within_what_was_read_fails_as_truncated() {
+fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
     let cut = Answer {
         truncated: true,
         ..answer(200, r#"{"status": "o"#)
@@ -202,7 +202,7 @@ fn a_body_that_matches_a_forbidden_pattern_is_down() {
 }
 
 #[test]
-fn the_head_decides_unless_body_or_latency_are_demanded() {
+fn the_body_is_needed_only_for_body_or_latency_assertions() {
     let whole = [
         HttpDraft {
             contains: list(&["ok"]),
@@ -263,7 +263,7 @@ fn the_head_decides_unless_body_or_latency_are_demanded() {
 }
 
 #[test]
-fn headers_are_met_with_or_without_their_parameters() {
+fn headers_match_with_or_without_parameters() {
     let expect = |header: &str| {
         let http = HttpDraft {
             expect_header: list(&[header]),
@@ -330,7 +330,7 @@ fn latency_degrades_before_it_fails() {
 }
 
 #[test]
-fn a_slow_answer_with_a_wrong_status_is_down_for_its_status() {
+fn a_wrong_status_takes_precedence_over_latency() {
     let http = HttpDraft {
         degraded_latency: Some(vec![Duration::from_millis(1)]),
         ..HttpDraft::default()
@@ -342,7 +342,7 @@ fn a_slow_answer_with_a_wrong_status_is_down_for_its_status() {
 }
 
 #[test]
-fn a_body_that_is_no_json_cannot_hold_a_json_assertion() {
+fn a_json_assertion_fails_on_a_non_json_body() {
     let http = HttpDraft {
         json: list(&["$.status == \"ok\""]),
         ..HttpDraft::default()

@@ -21,7 +21,7 @@ fn a_clock_set_back_hides_no_outage() {
 }
 
 #[test]
-fn a_clock_set_back_after_an_outage_hides_not_the_next_one() {
+fn a_clock_set_back_after_an_outage_does_not_hide_the_next() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     for outcome in [down(), UP] {
@@ -49,7 +49,7 @@ fn a_clock_set_back_after_an_outage_hides_not_the_next_one() {
 }
 
 #[test]
-fn a_clock_set_forward_makes_no_short_failure_long() {
+fn a_clock_set_forward_does_not_lengthen_a_failure() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -66,7 +66,7 @@ fn a_clock_set_forward_makes_no_short_failure_long() {
 }
 
 #[test]
-fn a_step_of_the_clock_ages_no_vote() {
+fn a_clock_step_does_not_age_votes() {
     for by in [-86_400, 86_400] {
         let mut world = World::up(monitor(3));
         let since = world.state.status_summary().since;

@@ -83,7 +83,7 @@ fn another_region_that_turned_down_within_the_window_confirms() {
 }
 
 #[test]
-fn regions_that_turned_down_far_apart_confirm_each_other_not() {
+fn regions_that_fail_far_apart_do_not_confirm_each_other() {
     let mut world = World::up(monitor(5));
     world.pass(secs(30));
     world.pass_seeing(
@@ -96,7 +96,7 @@ fn regions_that_turned_down_far_apart_confirm_each_other_not() {
 }
 
 #[test]
-fn with_long_intervals_ten_minutes_are_the_most() {
+fn the_correlation_window_is_capped_at_ten_minutes() {
     let mut monitor = monitor(5);
     monitor.spec.interval = secs(3600);
     for (apart, expected) in [(600, vec![0, 1]), (601, vec![])] {
@@ -128,7 +128,7 @@ fn a_down_vote_whose_newest_result_is_not_down_is_not_confirmed_and_confirms_non
 }
 
 #[test]
-fn two_regions_failing_together_wait_for_nothing_with_any_policy() {
+fn two_regions_failing_together_confirm_immediately_under_any_policy() {
     for k in 1..=2 {
         let mut monitor = monitor(3);
         monitor.spec.quorum = Policy::AtLeast(NonZeroU8::new(k).unwrap());
@@ -142,7 +142,7 @@ fn two_regions_failing_together_wait_for_nothing_with_any_policy() {
 }
 
 #[test]
-fn an_agent_that_is_always_down_seconds_no_lost_packet_of_its_neighbour() {
+fn an_always_failing_agent_does_not_confirm_its_neighbors_lost_packet() {
     let mut world = World::silent(monitor(1));
     for replica in 1..3 {
         world.set_agent_status(agent(0, replica), AgentStatus::Connected);
@@ -164,7 +164,7 @@ fn an_agent_that_is_always_down_seconds_no_lost_packet_of_its_neighbour() {
 }
 
 #[test]
-fn a_region_that_was_never_seen_up_confirms_no_lost_answer() {
+fn a_region_that_was_never_up_does_not_confirm_a_single_failure() {
     // As after a start of everything: nobody remembers how it was.
     let mut world = World::silent(monitor(3));
     for r in 0..3 {
@@ -180,7 +180,7 @@ fn a_region_that_was_never_seen_up_confirms_no_lost_answer() {
 }
 
 #[test]
-fn a_second_agent_in_a_region_that_is_down_makes_it_turn_down_no_second_time() {
+fn a_new_agent_in_a_down_region_is_not_a_new_failure() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(1200), &[down(), Outcome::Up, Outcome::Up]);
     world

@@ -13,7 +13,7 @@ fn is_down() -> World {
 }
 
 #[test]
-fn a_pause_closes_what_is_open_and_says_so() {
+fn a_pause_closes_the_incident_as_paused() {
     let mut world = is_down();
     world.save(|monitor| monitor.paused = true);
     let incident = world.last_incident();
@@ -26,7 +26,7 @@ fn a_pause_closes_what_is_open_and_says_so() {
 }
 
 #[test]
-fn a_pause_that_a_crash_cut_in_two_is_completed_when_the_monitor_comes_back_as_it_was_saved() {
+fn a_pause_interrupted_by_a_crash_completes_after_the_restart() {
     let mut world = is_down();
     world.monitor.paused = true;
     world.restart();
@@ -37,7 +37,7 @@ fn a_pause_that_a_crash_cut_in_two_is_completed_when_the_monitor_comes_back_as_i
 }
 
 #[test]
-fn a_resumed_monitor_is_unknown_for_want_of_votes() {
+fn a_resumed_monitor_is_unknown_until_it_has_votes() {
     let mut world = is_down();
     world.save(|monitor| monitor.paused = true);
     world.save(|monitor| monitor.paused = false);
@@ -59,7 +59,7 @@ fn a_resumed_monitor_is_unknown_for_want_of_votes() {
 }
 
 #[test]
-fn a_removal_closes_what_is_open_and_nothing_counts_afterwards() {
+fn a_removal_closes_the_incident_and_ignores_later_results() {
     let mut world = is_down();
     world.on(Input::Removed).unwrap();
     assert_eq!(world.last_incident().resolution, Some(Resolution::Removed));
@@ -71,7 +71,7 @@ fn a_removal_closes_what_is_open_and_nothing_counts_afterwards() {
 }
 
 #[test]
-fn a_new_meaning_voids_every_vote() {
+fn a_new_check_hash_discards_all_votes() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.spec.timeout = secs(4));
     let view = world.state.view(world.now);
@@ -83,7 +83,7 @@ fn a_new_meaning_voids_every_vote() {
 }
 
 #[test]
-fn an_open_incident_stays_open_over_a_new_meaning_and_ends_when_all_named_vote_up() {
+fn an_incident_survives_a_new_check_hash_until_all_affected_regions_vote_up() {
     let mut world = is_down();
     world.save(|monitor| monitor.spec.kind = kind("https://api.example.com/health/live"));
     assert_eq!(
@@ -107,7 +107,7 @@ fn an_open_incident_stays_open_over_a_new_meaning_and_ends_when_all_named_vote_u
 }
 
 #[test]
-fn an_open_incident_that_is_still_down_under_a_new_meaning_pages_nobody_again() {
+fn an_outage_does_not_alert_again_under_a_new_check_hash() {
     let mut world = is_down();
     world.save(|monitor| monitor.spec.timeout = secs(4));
     world.pass(secs(1));
@@ -119,7 +119,7 @@ fn an_open_incident_that_is_still_down_under_a_new_meaning_pages_nobody_again() 
 }
 
 #[test]
-fn name_labels_severity_interval_regions_and_quorum_are_no_meaning() {
+fn the_check_hash_excludes_name_labels_severity_interval_regions_and_quorum() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| {
         monitor.spec.name = Name::parse("web").unwrap();
@@ -144,7 +144,7 @@ fn an_open_incident_takes_the_new_name() {
 }
 
 #[test]
-fn an_incident_of_which_no_named_region_is_assigned_any_more_closes() {
+fn an_incident_closes_when_all_affected_regions_are_unassigned() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -160,7 +160,7 @@ fn an_incident_of_which_no_named_region_is_assigned_any_more_closes() {
 }
 
 #[test]
-fn a_named_region_that_is_no_longer_assigned_does_not_hold_the_end_back() {
+fn an_unassigned_region_does_not_delay_the_resolution() {
     let mut world = World::up(monitor(4));
     world.pass(secs(30));
     for r in 0..3 {
@@ -180,7 +180,7 @@ fn a_named_region_that_is_no_longer_assigned_does_not_hold_the_end_back() {
 }
 
 #[test]
-fn a_lower_quorum_opens_what_it_now_agrees_on() {
+fn lowering_the_quorum_can_open_an_incident() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(60), &[down(), UP, UP]);
     world.save(|monitor| monitor.spec.quorum = Policy::Any);
@@ -188,7 +188,7 @@ fn a_lower_quorum_opens_what_it_now_agrees_on() {
 }
 
 #[test]
-fn a_higher_quorum_narrows_what_it_no_longer_agrees_on() {
+fn raising_the_quorum_can_narrow_an_incident() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -215,7 +215,7 @@ fn a_new_region_counts_with_its_first_result() {
 
 /// Found by a random scenario: an edit opened an incident on what had been seen before another.
 #[test]
-fn a_region_that_is_assigned_again_starts_anew() {
+fn a_reassigned_region_starts_without_a_vote() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(30), &[down(), UP, UP]);
     world.save(|monitor| monitor.spec.regions = vec![region(1), region(2)]);
@@ -224,7 +224,7 @@ fn a_region_that_is_assigned_again_starts_anew() {
 }
 
 #[test]
-fn what_was_closed_by_hand_is_forgotten_with_a_new_meaning_or_a_pause() {
+fn a_new_check_hash_or_a_pause_clears_the_mute_of_a_manual_resolution() {
     let edits: [fn(&mut Monitor); 2] = [
         |monitor| monitor.spec.timeout = secs(4),
         |monitor| monitor.paused = true,

@@ -57,7 +57,7 @@ fn nothing_resolves_while_any_region_votes_down() {
 }
 
 #[test]
-fn nothing_resolves_while_a_named_region_has_not_voted_up_since_its_last_down() {
+fn an_incident_stays_open_until_every_affected_region_votes_up() {
     let mut world = World::global();
     world.set_status(0, AgentStatus::Revoked);
     world.pass(secs(1));
@@ -69,7 +69,7 @@ fn nothing_resolves_while_a_named_region_has_not_voted_up_since_its_last_down() 
 }
 
 #[test]
-fn silence_never_resolves_an_incident() {
+fn missing_results_never_resolve_an_incident() {
     let mut world = World::global();
     world.pass(secs(48 * 3600));
     assert_eq!(world.scope(), Some(Scope::Global));
@@ -95,7 +95,7 @@ fn a_regional_incident_whose_regions_fell_silent_closes_as_unobserved() {
 }
 
 #[test]
-fn with_long_intervals_the_window_is_the_silence_that_is_asked_for() {
+fn the_silence_timeout_is_at_least_the_vote_window() {
     let mut world = World::up(with(3, |spec| spec.interval = secs(600)));
     world.pass(secs(30));
     world.hear(0, &down());

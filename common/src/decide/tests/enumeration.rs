@@ -110,7 +110,7 @@ fn the_scope_is_a_function_of_the_votes_alone_for_5_to_7_regions() {
 }
 
 #[test]
-fn the_way_to_a_start_does_not_matter() {
+fn the_path_to_the_initial_state_does_not_matter() {
     for k in 1..=3 {
         for [first, second, target] in triples(8) {
             let mut world = world(3, k, true);
@@ -128,7 +128,7 @@ fn triples(n: usize) -> impl Iterator<Item = [usize; 3]> {
 }
 
 #[test]
-fn a_vote_turned_up_never_makes_down_true_nor_one_turned_down_up() {
+fn the_verdict_is_monotonic_in_the_votes() {
     let rank = |scope| match scope {
         None => 0,
         Some(Scope::Regional) => 1,

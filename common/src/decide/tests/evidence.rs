@@ -17,7 +17,7 @@ fn last(world: &World) -> Evidence {
 }
 
 #[test]
-fn every_assigned_region_stands_in_the_evidence_with_its_vote_age_and_result() {
+fn evidence_lists_every_region_with_its_vote_age_and_result() {
     let mut world = World::silent(monitor(4));
     world.all(&UP);
     world.set_status(3, AgentStatus::Revoked);
@@ -68,7 +68,7 @@ fn every_assigned_region_stands_in_the_evidence_with_its_vote_age_and_result() {
 }
 
 #[test]
-fn with_votes_to_spare_more_must_have_been_missing() {
+fn the_counterfactual_accounts_for_surplus_votes() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
     world.pass(secs(1));
@@ -84,7 +84,7 @@ fn with_votes_to_spare_more_must_have_been_missing() {
 }
 
 #[test]
-fn each_decision_has_a_wording_of_its_own() {
+fn each_decision_has_distinct_wording() {
     let mut world = World::up(monitor(3));
     world.without_flap_hold();
     let mut rules = Vec::new();
@@ -136,7 +136,7 @@ fn each_decision_has_a_wording_of_its_own() {
 }
 
 #[test]
-fn an_unobserved_end_says_that_nobody_saw_it_up() {
+fn an_unobserved_resolution_states_that_no_recovery_was_seen() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
     world.set_status(0, AgentStatus::Revoked);
@@ -154,7 +154,7 @@ fn an_unobserved_end_says_that_nobody_saw_it_up() {
 }
 
 #[test]
-fn the_evidence_of_what_is_decided_does_not_change_with_later_edits() {
+fn later_edits_do_not_change_evidence() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.all(&down());
@@ -165,7 +165,7 @@ fn the_evidence_of_what_is_decided_does_not_change_with_later_edits() {
 }
 
 #[test]
-fn a_region_whose_agent_is_gone_is_stale_in_an_incident_not_passing() {
+fn a_disconnected_region_is_recorded_as_stale() {
     use crate::incident::Standing;
 
     let mut world = World::up(monitor(3));

@@ -35,7 +35,7 @@ fn told(effect: Effect) -> Option<String> {
 }
 
 #[test]
-fn the_timelines_go_as_shown() {
+fn the_documented_timelines_are_accurate() {
     for rows in examples("timeline") {
         let mut world = World::up(monitor(3));
         for row in rows {
@@ -58,7 +58,7 @@ fn the_timelines_go_as_shown() {
 }
 
 #[test]
-fn the_bounds_are_as_shown() {
+fn the_documented_detection_times_are_accurate() {
     for row in examples("bounds").concat() {
         let mut spec = monitor(row[3].parse().unwrap()).spec;
         spec.interval = parse(row[0]).unwrap();

@@ -23,7 +23,7 @@ fn flapping() -> World {
 }
 
 #[test]
-fn eight_outages_are_seven_transitions_and_downtime_counts_down_alone() {
+fn eight_outages_cause_seven_transitions_and_up_periods_are_not_downtime() {
     let mut world = World::up(monitor(3));
     flap(&mut world, 8);
     let recovered = world.now - secs(60);
@@ -45,14 +45,14 @@ fn eight_outages_are_seven_transitions_and_downtime_counts_down_alone() {
 }
 
 #[test]
-fn what_keeps_flapping_keeps_its_incident_and_says_so_once_an_hour() {
+fn continued_flapping_keeps_one_incident_and_notifies_hourly() {
     let mut world = flapping();
     flap(&mut world, 100);
     assert_eq!(world.transitions(), [Flapping, Flapping]);
 }
 
 #[test]
-fn one_down_vote_begins_the_hold_anew_and_is_no_downtime() {
+fn one_down_vote_restarts_the_hold_without_adding_downtime() {
     let mut world = flapping();
     world.pass_seeing(secs(600), &UP);
     world.hear(2, &down());
@@ -73,7 +73,7 @@ fn a_monitor_has_a_response_time_during_the_hold() {
 }
 
 #[test]
-fn narrowing_waits_as_well() {
+fn the_hold_also_delays_narrowing() {
     let mut world = flapping();
     world.pass_seeing(secs(30), &[down(), down(), down()]);
     let sees = [down(), Outcome::Up, Outcome::Up];
@@ -84,7 +84,7 @@ fn narrowing_waits_as_well() {
 }
 
 #[test]
-fn a_third_outage_of_more_than_an_hour_ends_at_once() {
+fn a_third_outage_longer_than_an_hour_resolves_without_a_hold() {
     let mut world = World::up(monitor(3));
     flap(&mut world, 2);
     world.pass_seeing(secs(3630), &[down(), down(), down()]);
@@ -94,7 +94,7 @@ fn a_third_outage_of_more_than_an_hour_ends_at_once() {
 }
 
 #[test]
-fn resolved_by_hand_during_the_hold_it_has_recovered() {
+fn a_manual_resolution_during_the_hold_counts_as_recovered() {
     let mut world = flapping();
     let resolve = Input::Action("ann".to_owned(), ActionKind::Resolve { force: false });
     world.on(resolve).unwrap();
@@ -104,7 +104,7 @@ fn resolved_by_hand_during_the_hold_it_has_recovered() {
 }
 
 #[test]
-fn that_it_stays_down_after_flapping_is_told_once() {
+fn staying_down_after_flapping_notifies_once() {
     let mut world = flapping();
     world.pass_seeing(secs(3 * 3600), &[down(), down(), down()]);
     let last = world.last_incident().transitions.pop().unwrap();

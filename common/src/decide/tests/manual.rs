@@ -17,7 +17,7 @@ fn is_down() -> World {
 }
 
 #[test]
-fn resolving_is_refused_while_regions_see_it_down() {
+fn resolving_is_rejected_while_regions_vote_down() {
     let mut world = is_down();
     let refused = Refusal::StillDown {
         failing: 3,
@@ -31,7 +31,7 @@ fn resolving_is_refused_while_regions_see_it_down() {
 }
 
 #[test]
-fn a_regional_incident_cannot_be_resolved_either_while_its_region_sees_it_down() {
+fn resolving_a_regional_incident_is_rejected_while_its_region_votes_down() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
     let refused = Refusal::StillDown {
@@ -42,7 +42,7 @@ fn a_regional_incident_cannot_be_resolved_either_while_its_region_sees_it_down()
 }
 
 #[test]
-fn without_an_open_incident_every_deed_is_refused() {
+fn actions_are_rejected_without_an_open_incident() {
     let mut world = World::up(monitor(3));
     let (by, note) = ("ann".to_owned(), "on it".to_owned());
     assert_eq!(world.on(resolve(true)), Err(Refusal::NotOpen));
@@ -55,7 +55,7 @@ fn without_an_open_incident_every_deed_is_refused() {
 }
 
 #[test]
-fn by_force_it_closes_and_none_opens_until_it_was_not_down_once() {
+fn a_forced_resolution_mutes_the_monitor_until_it_leaves_the_down_state() {
     let mut world = is_down();
     world.on(resolve(true)).unwrap();
     let incident = world.last_incident();
@@ -75,7 +75,7 @@ fn by_force_it_closes_and_none_opens_until_it_was_not_down_once() {
 }
 
 #[test]
-fn unknown_in_between_is_not_not_down() {
+fn an_unknown_status_does_not_lift_the_mute() {
     let mut world = is_down();
     world.on(resolve(true)).unwrap();
     world.pass(secs(600));
@@ -87,7 +87,7 @@ fn unknown_in_between_is_not_not_down() {
 }
 
 #[test]
-fn what_was_forced_stays_closed_over_a_restart() {
+fn the_mute_survives_a_restart() {
     let mut world = is_down();
     world.on(resolve(true)).unwrap();
     world.restart();
@@ -101,7 +101,7 @@ fn what_was_forced_stays_closed_over_a_restart() {
 }
 
 #[test]
-fn a_forced_end_of_a_regional_incident_does_not_silence_a_global_one() {
+fn a_forced_regional_resolution_does_not_mute_global_incidents() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
     world.on(resolve(true)).unwrap();
@@ -116,7 +116,7 @@ fn a_forced_end_of_a_regional_incident_does_not_silence_a_global_one() {
 }
 
 #[test]
-fn a_region_closed_by_hand_may_open_again_once_it_voted_up() {
+fn a_muted_region_can_alert_again_after_voting_up() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
     world.on(resolve(true)).unwrap();
@@ -129,7 +129,7 @@ fn a_region_closed_by_hand_may_open_again_once_it_voted_up() {
 }
 
 #[test]
-fn an_incident_that_nobody_sees_down_may_be_closed_by_hand() {
+fn an_incident_without_down_votes_can_be_resolved_manually() {
     let mut world = is_down();
     world.pass(secs(3600));
     assert_eq!(world.votes(), (0, 0));
@@ -139,7 +139,7 @@ fn an_incident_that_nobody_sees_down_may_be_closed_by_hand() {
 }
 
 #[test]
-fn an_acknowledgement_names_who_took_it_and_another_takes_over() {
+fn an_acknowledgment_records_the_latest_user() {
     let mut world = is_down();
     for by in ["ann", "bob"] {
         let note = "on it".to_owned();
@@ -174,7 +174,7 @@ fn a_comment_leaves_the_incident_as_it_was() {
 }
 
 #[test]
-fn who_was_told_is_kept_with_the_open_incident() {
+fn the_open_incident_keeps_its_notified_channels() {
     let mut world = is_down();
     let told = vec![NotifiedChannel {
         channel: crate::id::ChannelId::from_bytes([3; 16]),
@@ -197,7 +197,7 @@ fn who_was_told_is_kept_with_the_open_incident() {
 }
 
 #[test]
-fn by_force_it_stays_closed_although_nobody_was_heard_then() {
+fn a_forced_resolution_mutes_even_without_votes() {
     let mut world = is_down();
     world.pass(secs(3600));
     assert_eq!(world.votes(), (0, 0));

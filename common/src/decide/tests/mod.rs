@@ -263,7 +263,7 @@ impl World {
             monitor: self.monitor.id,
             agent,
             run,
-            meaning: self.state.rules.meaning,
+            meaning: self.state.rules.check_hash,
             started,
             took: self.took,
             lateness: secs(0),
@@ -335,7 +335,7 @@ impl World {
     ) {
         let entry = SummaryEntry {
             monitor: self.monitor.id,
-            meaning: self.state.rules.meaning,
+            meaning: self.state.rules.check_hash,
             outcome: outcome.clone(),
             age: secs(age),
             run_length: length,

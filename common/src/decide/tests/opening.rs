@@ -17,7 +17,7 @@ fn one_region_of_three_changes_nothing() {
 }
 
 #[test]
-fn two_of_three_regions_down_opens_one_incident_and_waits_for_nothing() {
+fn two_of_three_regions_down_opens_one_incident_immediately() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -39,7 +39,7 @@ fn two_of_three_regions_down_opens_one_incident_and_waits_for_nothing() {
 }
 
 #[test]
-fn it_resolves_when_every_named_region_has_voted_up() {
+fn an_incident_resolves_when_every_affected_region_votes_up() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.all(&down());

@@ -177,7 +177,7 @@ fn every_pair_of_state_and_input_is_covered() {
 }
 
 #[test]
-fn after_a_removal_every_input_leads_nowhere() {
+fn inputs_have_no_effect_after_a_removal() {
     for &(event, _) in TABLE {
         let mut world = World::global();
         world.on(Input::Removed).unwrap();

@@ -188,7 +188,7 @@ proptest! {
 
     /// A re-evaluation after losing an uncommitted tail makes the same incidents again.
     #[test]
-    fn the_same_inputs_make_the_same_effects_ids_included(
+    fn effects_and_ids_are_deterministic(
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
@@ -204,7 +204,7 @@ proptest! {
 
     /// A replay of what was already applied, as at a start, is harmless.
     #[test]
-    fn hearing_every_result_twice_changes_nothing(
+    fn duplicate_results_change_nothing(
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
@@ -223,7 +223,7 @@ proptest! {
 
     /// What is durable says nothing that a transition or a save did not announce.
     #[test]
-    fn nothing_durable_changes_without_an_effect_that_says_so(
+    fn every_durable_change_emits_an_effect(
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
@@ -248,7 +248,7 @@ proptest! {
 }
 
 #[test]
-fn a_restore_makes_other_ids() {
+fn ids_differ_after_a_restore() {
     let mut ids = Vec::new();
     for epoch in 1..3 {
         let monitor = monitor(1);

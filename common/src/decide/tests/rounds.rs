@@ -25,7 +25,7 @@ fn times(n: u8) -> NonZeroU8 {
 const ROUND: Duration = Duration::from_secs(5 + 1 + 3);
 
 #[test]
-fn a_down_result_asks_all_other_regions_at_once_and_the_accuser_1_s_later() {
+fn a_failure_triggers_immediate_checks_elsewhere_and_a_recheck_after_1_s() {
     let mut world = World::up(with(4, |spec| spec.failures = times(2)));
     world.pass(secs(30));
     world.hear(1, &down());
@@ -33,7 +33,7 @@ fn a_down_result_asks_all_other_regions_at_once_and_the_accuser_1_s_later() {
 }
 
 #[test]
-fn the_accusers_neighbours_in_its_region_are_asked_too() {
+fn a_round_includes_other_agents_in_the_failing_region() {
     let mut world = World::silent(monitor(2));
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
     world.all(&Outcome::Up);
@@ -45,7 +45,7 @@ fn the_accusers_neighbours_in_its_region_are_asked_too() {
 }
 
 #[test]
-fn agents_without_a_session_are_not_asked() {
+fn disconnected_agents_get_no_requests() {
     let mut world = World::up(monitor(3));
     world.pass(secs(10));
     world.set_status(2, AgentStatus::Lost(world.now));
@@ -65,7 +65,7 @@ fn an_agent_that_votes_down_already_starts_no_round() {
 }
 
 #[test]
-fn a_further_accuser_joins_the_running_round_and_adds_only_its_own_second_look() {
+fn another_failing_agent_adds_only_its_recheck_to_the_round() {
     let mut world = World::up(monitor(5));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -85,7 +85,7 @@ fn a_further_accuser_joins_the_running_round_and_adds_only_its_own_second_look()
 }
 
 #[test]
-fn where_several_runs_were_asked_for_the_rest_of_them_is_the_second_look() {
+fn remaining_requested_checks_serve_as_the_recheck() {
     let mut world = World::up(with(3, |spec| spec.failures = times(2)));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -101,7 +101,7 @@ fn where_several_runs_were_asked_for_the_rest_of_them_is_the_second_look() {
 }
 
 #[test]
-fn a_round_ends_after_its_time_and_the_next_accuser_starts_another() {
+fn a_round_times_out_and_the_next_failure_starts_another() {
     let mut world = World::up(monitor(5));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -127,7 +127,7 @@ fn a_round_ends_with_an_opening_and_none_starts_while_a_global_incident_is_open(
 }
 
 #[test]
-fn while_a_round_runs_an_older_down_vote_opens_nothing_and_after_its_end_it_does() {
+fn an_older_down_vote_opens_an_incident_only_after_the_round() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(120), &[down(), Outcome::Up, Outcome::Up]);
     world.pass(secs(10));
@@ -158,7 +158,7 @@ fn while_a_round_runs_an_older_down_vote_opens_nothing_and_after_its_end_it_does
 }
 
 #[test]
-fn an_older_down_vote_that_the_round_renews_opens_at_once() {
+fn a_down_vote_renewed_by_the_round_opens_an_incident_immediately() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(120), &[down(), Outcome::Up, Outcome::Up]);
     world.pass(secs(10));
@@ -189,7 +189,7 @@ fn an_older_down_vote_that_the_round_refutes_opens_nothing() {
 }
 
 #[test]
-fn the_answer_of_an_agent_that_came_back_needs_no_further_look() {
+fn a_reconnected_agents_result_needs_no_extra_recheck() {
     let mut world = World::up(with(3, |spec| spec.failures = times(2)));
     world.pass(secs(10));
     world.hear(0, &down());
@@ -204,7 +204,7 @@ fn the_answer_of_an_agent_that_came_back_needs_no_further_look() {
 }
 
 #[test]
-fn an_agent_that_comes_back_while_a_round_runs_is_asked_too() {
+fn a_reconnecting_agent_joins_the_round() {
     let mut world = World::up(monitor(3));
     world.pass(secs(10));
     world.set_status(2, AgentStatus::Lost(world.now));
@@ -221,7 +221,7 @@ fn an_agent_that_comes_back_while_a_round_runs_is_asked_too() {
 }
 
 #[test]
-fn a_result_other_than_down_asks_all_regions_that_vote_down_while_an_incident_is_open() {
+fn a_pass_during_an_incident_rechecks_all_down_regions() {
     let mut world = World::up(with(4, |spec| spec.successes = times(2)));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -240,7 +240,7 @@ fn a_result_other_than_down_asks_all_regions_that_vote_down_while_an_incident_is
 }
 
 #[test]
-fn without_an_open_incident_a_recovery_asks_nobody() {
+fn a_recovery_without_an_incident_requests_no_checks() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -251,7 +251,7 @@ fn without_an_open_incident_a_recovery_asks_nobody() {
 }
 
 #[test]
-fn where_the_interval_is_above_60_s_regions_that_vote_down_are_asked_as_the_incident_ages() {
+fn down_regions_are_polled_with_backoff_for_intervals_above_60_s() {
     let mut world = World::up(with(3, |spec| spec.interval = secs(3600)));
     world.all(&down());
     let began = world.now;
@@ -272,7 +272,7 @@ fn where_the_interval_is_above_60_s_regions_that_vote_down_are_asked_as_the_inci
 }
 
 #[test]
-fn where_the_interval_is_at_most_60_s_the_slots_notice_a_recovery() {
+fn down_regions_are_not_polled_for_intervals_up_to_60_s() {
     let mut world = World::up(with(3, |spec| spec.interval = secs(60)));
     world.all(&down());
     world.effects.clear();
@@ -281,7 +281,7 @@ fn where_the_interval_is_at_most_60_s_the_slots_notice_a_recovery() {
 }
 
 #[test]
-fn nonces_tell_all_requests_of_an_agent_apart() {
+fn nonces_are_unique_per_agent() {
     let mut world = World::up(monitor(3));
     let mut seen = std::collections::HashSet::new();
     for _ in 0..20 {
@@ -300,7 +300,7 @@ fn nonces_tell_all_requests_of_an_agent_apart() {
 }
 
 #[test]
-fn a_failure_after_too_few_successes_gets_its_second_look() {
+fn a_failure_after_too_few_successes_is_rechecked() {
     let mut monitor = monitor(1);
     monitor.spec.successes = NonZeroU8::new(3).unwrap();
     let mut world = World::up(monitor);

@@ -265,7 +265,7 @@ fn healed(sim: &mut Sim) {
         + secs(5)
         + travel;
     // Old sessions' results are still on their way; a whole window settles who votes what.
-    sim.run(rules.window() * 2 + rules.silence());
+    sim.run(rules.window() * 2 + rules.silence_timeout());
     assert_eq!(
         (sim.world.scope(), sim.world.status()),
         (None, Status::Up),
@@ -275,7 +275,7 @@ fn healed(sim: &mut Sim) {
     sim.truth.fill(true);
     let opens = rules.interval / regions
         + rules.timeout
-        + rules::round(rules.timeout, rules.failures)
+        + rules::round_duration(rules.timeout, rules.failures)
         + travel;
     sim.run(opens);
     assert_eq!(
@@ -317,7 +317,7 @@ fn run(seed: u64, weather: Weather) -> Coverage {
 }
 
 #[test]
-fn no_invariant_breaks_in_random_scenarios_and_all_hard_spots_are_met() {
+fn random_scenarios_preserve_the_invariants_and_cover_the_edge_cases() {
     let mut total = Coverage::default();
     for seed in 0..SEEDS {
         for (spot, n) in run(seed, Weather::Storm).0 {
@@ -333,7 +333,7 @@ fn no_invariant_breaks_in_random_scenarios_and_all_hard_spots_are_met() {
 }
 
 #[test]
-fn one_region_that_lies_never_pages_globally() {
+fn one_faulty_region_never_opens_a_global_incident() {
     for seed in 1000..1000 + SEEDS / 2 {
         run(seed, Weather::OneRegionLies);
     }

@@ -33,7 +33,7 @@ fn a_region_that_fails_alone_for_regional_after_is_a_regional_incident_one_sever
 }
 
 #[test]
-fn at_that_moment_the_region_is_asked_so_that_long_intervals_do_not_wait() {
+fn a_failing_region_is_rechecked_at_regional_after() {
     let mut world = World::up(with(3, |spec| spec.interval = secs(3600)));
     world.pass(secs(60));
     world.hear(0, &down());
@@ -51,7 +51,7 @@ fn at_that_moment_the_region_is_asked_so_that_long_intervals_do_not_wait() {
 }
 
 #[test]
-fn a_break_in_the_run_starts_regional_after_anew() {
+fn a_pass_restarts_regional_after() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(270), &[down(), UP, UP]);
     world.hear(0, &UP);
@@ -63,7 +63,7 @@ fn a_break_in_the_run_starts_regional_after_anew() {
 }
 
 #[test]
-fn a_regional_incident_names_every_region_that_failed_so_long() {
+fn a_regional_incident_lists_every_region_that_failed_for_regional_after() {
     let mut world = World::up(monitor(5));
     world.save(|monitor| monitor.spec.quorum = Policy::All);
     world.pass_seeing(secs(300), &[UP, down(), UP, down(), UP]);
@@ -76,7 +76,7 @@ fn a_regional_incident_names_every_region_that_failed_so_long() {
 }
 
 #[test]
-fn below_the_floor_no_regional_incident_opens() {
+fn no_regional_incident_opens_with_too_few_votes() {
     let mut world = World::up(monitor(3));
     world.set_status(1, AgentStatus::Revoked);
     world.set_status(2, AgentStatus::Revoked);
@@ -151,7 +151,7 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
 }
 
 #[test]
-fn a_region_joins_the_named_ones_when_its_down_vote_is_confirmed() {
+fn a_region_becomes_affected_when_its_down_vote_is_confirmed() {
     let mut world = World::up(with(5, |spec| spec.regional_after = secs(60)));
     world.pass_seeing(secs(90), &[down(), UP, UP, UP, UP]);
     assert_eq!(
@@ -199,7 +199,7 @@ fn a_global_incident_narrows_when_refuted_for_60_s() {
 }
 
 #[test]
-fn what_is_refuted_for_less_than_60_s_stays_global() {
+fn an_incident_refuted_for_less_than_60_s_stays_global() {
     let mut world = World::global();
     world.pass(secs(10));
     world.hear(1, &UP);
@@ -214,7 +214,7 @@ fn what_is_refuted_for_less_than_60_s_stays_global() {
 }
 
 #[test]
-fn narrowing_names_the_regions_that_vote_down_and_the_named_ones_that_fell_silent() {
+fn narrowing_keeps_down_regions_and_affected_regions_without_a_vote() {
     let mut world = World::up(monitor(5));
     world.pass(secs(30));
     for r in 0..4 {
@@ -237,7 +237,7 @@ fn narrowing_names_the_regions_that_vote_down_and_the_named_ones_that_fell_silen
 }
 
 #[test]
-fn a_region_that_voted_up_before_it_fell_silent_is_not_named_by_narrowing() {
+fn narrowing_drops_a_region_that_recovered_before_it_stopped_reporting() {
     let mut world = World::up(monitor(5));
     world.pass(secs(30));
     for r in 0..4 {
@@ -260,14 +260,14 @@ fn a_region_that_voted_up_before_it_fell_silent_is_not_named_by_narrowing() {
 }
 
 #[test]
-fn sixty_failing_slots_are_one_incident_with_one_transition() {
+fn sixty_failed_checks_cause_one_incident_with_one_transition() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(1800), &[down(), down(), down()]);
     assert_eq!(world.transitions(), [TransitionKind::Opened]);
 }
 
 #[test]
-fn an_incident_after_another_has_an_id_of_its_own() {
+fn consecutive_incidents_have_distinct_ids() {
     let mut world = World::global();
     let first = world.state.incident().unwrap().id;
     world.pass(secs(1));

@@ -14,7 +14,7 @@ fn restarted(world: &mut World) {
 }
 
 #[test]
-fn a_restart_with_all_up_says_nothing() {
+fn a_restart_of_a_healthy_monitor_publishes_nothing() {
     let mut world = World::up(monitor(3));
     restarted(&mut world);
     for r in 0..3 {
@@ -45,7 +45,7 @@ fn a_restart_during_an_incident_sends_no_second_page() {
 }
 
 #[test]
-fn after_a_start_each_agent_with_a_summary_is_asked_again_while_an_incident_is_open() {
+fn restored_votes_are_rechecked_during_an_incident() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.all(&down());
@@ -117,7 +117,7 @@ fn a_vote_that_turned_down_by_a_summary_starts_a_round() {
 }
 
 #[test]
-fn a_reconnect_is_treated_as_a_start() {
+fn a_reconnect_is_treated_as_a_restart() {
     let mut world = World::up(monitor(3));
     world.pass(secs(20));
     world.set_status(0, AgentStatus::Lost(world.now));
@@ -135,7 +135,7 @@ fn a_reconnect_is_treated_as_a_start() {
 }
 
 #[test]
-fn a_vote_from_before_a_reconnect_opens_nothing_until_the_agent_has_looked_again() {
+fn a_vote_from_before_a_reconnect_opens_nothing_until_it_is_renewed() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &down());
@@ -151,7 +151,7 @@ fn a_vote_from_before_a_reconnect_opens_nothing_until_the_agent_has_looked_again
 }
 
 #[test]
-fn a_summary_that_is_older_than_what_came_live_is_ignored() {
+fn a_summary_older_than_a_live_result_is_ignored() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.hear(0, &UP);
@@ -160,11 +160,11 @@ fn a_summary_that_is_older_than_what_came_live_is_ignored() {
 }
 
 #[test]
-fn a_summary_of_another_meaning_is_ignored() {
+fn a_summary_with_another_check_hash_is_ignored() {
     let mut world = World::silent(monitor(1));
     let entry = SummaryEntry {
         monitor: world.monitor.id,
-        meaning: crate::monitor::Meaning(world.state.rules.meaning.0 ^ 1),
+        meaning: crate::monitor::Meaning(world.state.rules.check_hash.0 ^ 1),
         outcome: down(),
         age: secs(1),
         run_length: 9,
@@ -208,7 +208,7 @@ fn a_regional_incident_does_not_open_by_a_summary_alone() {
 }
 
 #[test]
-fn too_short_a_run_in_a_summary_leaves_the_former_vote_presumed_as_it_was() {
+fn a_short_streak_in_a_summary_keeps_the_presumed_vote() {
     let mut three = monitor(3);
     three.spec.failures = NonZeroU8::new(3).unwrap();
     let mut world = World::silent(three);
@@ -221,7 +221,7 @@ fn too_short_a_run_in_a_summary_leaves_the_former_vote_presumed_as_it_was() {
 }
 
 #[test]
-fn while_an_incident_names_its_region_the_former_vote_is_presumed_down() {
+fn the_presumed_vote_of_an_affected_region_is_down() {
     let mut two = monitor(3);
     two.spec.successes = NonZeroU8::new(2).unwrap();
     let mut world = World::up(two);
@@ -251,7 +251,7 @@ fn loss_of_the_monitoring_itself_opens_nothing_afterwards() {
 
 /// Found by a random scenario: the first failure of two made a live Up vote of a summary's.
 #[test]
-fn a_down_result_does_not_renew_an_up_vote_that_stands_nevertheless() {
+fn a_down_result_does_not_renew_an_up_vote() {
     let mut two = monitor(1);
     two.spec.failures = NonZeroU8::new(2).unwrap();
     let mut world = World::up(two);
@@ -296,7 +296,7 @@ fn again(world: &mut World, story: &[(usize, Time, Outcome)]) {
 /// Found end to end: the Ups from before the incident, applied again to a monitor without votes,
 /// resolved it, and the Downs behind them opened a second one.
 #[test]
-fn results_from_before_a_start_that_are_applied_again_neither_close_nor_open() {
+fn already_evaluated_results_neither_close_nor_open_an_incident() {
     let mut world = World::silent(monitor(3));
     let mut story = Vec::new();
     for outcome in [UP, down(), UP] {
@@ -320,7 +320,7 @@ fn results_from_before_a_start_that_are_applied_again_neither_close_nor_open() {
 }
 
 #[test]
-fn a_start_changes_neither_a_status_nor_since_when_it_holds() {
+fn a_restart_preserves_the_status_and_its_start_time() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(600), &[UP, UP, UP]);
     let before = world.state.status_summary();
@@ -334,7 +334,7 @@ fn a_start_changes_neither_a_status_nor_since_when_it_holds() {
 }
 
 #[test]
-fn a_pause_is_as_old_after_a_start_as_before() {
+fn a_restart_preserves_the_time_of_a_pause() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.paused = true);
     let before = world.state.status_summary();
@@ -344,7 +344,7 @@ fn a_pause_is_as_old_after_a_start_as_before() {
 }
 
 #[test]
-fn after_a_start_one_degraded_result_is_not_enough_and_one_good_result_neither() {
+fn one_result_after_a_restart_does_not_change_the_degraded_state() {
     for (before, seen) in [(UP, degraded()), (degraded(), UP)] {
         let mut world = World::up(monitor(3));
         world.pass_seeing(secs(120), &[before.clone(), before.clone(), before]);
@@ -361,7 +361,7 @@ fn after_a_start_one_degraded_result_is_not_enough_and_one_good_result_neither()
 }
 
 #[test]
-fn which_named_regions_had_recovered_is_known_after_a_start() {
+fn a_restart_preserves_the_recovered_regions() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.all(&down());
@@ -407,7 +407,7 @@ fn an_agent_without_successor_stops_counting_when_its_vote_is_stale() {
 }
 
 #[test]
-fn while_a_region_fails_agents_that_come_back_are_asked_for_live_votes() {
+fn reconnecting_agents_recheck_while_a_region_fails() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(60), &[down(), UP, UP]);
     world.effects.clear();
@@ -418,7 +418,7 @@ fn while_a_region_fails_agents_that_come_back_are_asked_for_live_votes() {
 }
 
 #[test]
-fn a_monitor_that_is_seldom_checked_is_up_since_before_the_start_too() {
+fn a_restart_preserves_the_up_time_of_a_rarely_checked_monitor() {
     let mut monitor = monitor(3);
     monitor.spec.interval = secs(3600);
     let mut world = World::up(monitor);

@@ -5,7 +5,7 @@ use super::*;
 const UP: Outcome = Outcome::Up;
 
 #[test]
-fn an_incident_started_with_the_earliest_run_of_the_deciding_regions() {
+fn an_incident_starts_with_the_earliest_streak_of_the_deciding_regions() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     let first = world.now;
@@ -20,7 +20,7 @@ fn an_incident_started_with_the_earliest_run_of_the_deciding_regions() {
 }
 
 #[test]
-fn a_region_that_has_failed_for_days_does_not_date_an_outage_of_the_others() {
+fn a_region_that_has_failed_for_days_does_not_backdate_an_outage() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.spec.regional_after = secs(0));
     world.pass_seeing(secs(7200), &[down(), UP, UP]);
@@ -34,7 +34,7 @@ fn a_region_that_has_failed_for_days_does_not_date_an_outage_of_the_others() {
 }
 
 #[test]
-fn an_incident_ended_with_the_earliest_run_of_the_recovery() {
+fn an_incident_ends_with_the_earliest_streak_of_the_recovery() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     world.all(&down());
@@ -108,7 +108,7 @@ fn an_end_is_never_before_the_start() {
 }
 
 #[test]
-fn a_start_a_little_ahead_of_our_clock_is_dated_now() {
+fn a_start_slightly_in_the_future_is_clamped_to_now() {
     let mut world = World::up(monitor(3));
     world.pass(secs(30));
     let ahead = world.now + secs(3);

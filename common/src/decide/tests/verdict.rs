@@ -11,7 +11,7 @@ fn announced(world: &mut World) -> Vec<(Status, Status)> {
 }
 
 #[test]
-fn a_new_monitor_is_unknown_for_want_of_votes() {
+fn a_new_monitor_is_unknown_until_it_has_votes() {
     let world = World::silent(monitor(3));
     let view = world.state.view(world.now);
     assert_eq!(
@@ -21,7 +21,7 @@ fn a_new_monitor_is_unknown_for_want_of_votes() {
 }
 
 #[test]
-fn below_the_floor_a_monitor_is_unknown_and_says_how_many_were_heard() {
+fn too_few_votes_are_reported_as_unknown_with_their_count() {
     let mut world = World::silent(monitor(3));
     world.hear(0, &Outcome::Up);
     let view = world.state.view(world.now);
@@ -32,7 +32,7 @@ fn below_the_floor_a_monitor_is_unknown_and_says_how_many_were_heard() {
 }
 
 #[test]
-fn the_floor_counts_votes_of_either_sort() {
+fn both_up_and_down_votes_count_as_reporting() {
     let mut world = World::silent(monitor(3));
     world.hear(0, &down());
     world.hear(1, &Outcome::Up);
@@ -52,7 +52,7 @@ fn the_number_of_regions_never_shrinks_because_agents_die() {
 }
 
 #[test]
-fn below_the_floor_an_open_incident_stays_and_the_monitor_is_unknown() {
+fn too_few_votes_leave_the_incident_open_and_the_status_unknown() {
     let mut world = World::up(monitor(3));
     world.all(&down());
     assert_eq!(world.status(), Status::Down);
@@ -71,7 +71,7 @@ fn below_the_floor_an_open_incident_stays_and_the_monitor_is_unknown() {
 }
 
 #[test]
-fn degraded_takes_k_regions_twice_in_a_row_and_is_left_likewise() {
+fn entering_or_leaving_degraded_requires_two_consecutive_results() {
     let mut world = World::up(monitor(3));
     let seen = [
         ([true, true, false], Status::Up),
@@ -92,7 +92,7 @@ fn degraded_takes_k_regions_twice_in_a_row_and_is_left_likewise() {
 }
 
 #[test]
-fn a_degraded_monitor_says_what_is_slow() {
+fn a_degraded_monitor_shows_its_reason() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(120), &[degraded(), degraded(), degraded()]);
     let view = world.state.view(world.now);
@@ -143,7 +143,7 @@ fn unknown_that_passes_within_90_s_is_never_announced() {
 }
 
 #[test]
-fn later_unknown_is_announced_at_once() {
+fn unknown_is_announced_immediately_after_the_warm_up() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
     world.effects.clear();
@@ -154,7 +154,7 @@ fn later_unknown_is_announced_at_once() {
 }
 
 #[test]
-fn the_view_says_what_fails_since_when_and_how_many_are_needed() {
+fn the_view_shows_the_failing_regions_the_start_time_and_the_quorum() {
     let mut world = World::up(monitor(4));
     world.pass(secs(30));
     world.hear(1, &down());

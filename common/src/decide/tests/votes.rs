@@ -89,7 +89,7 @@ fn a_lost_agent_that_returns_counts_again_while_its_result_is_fresh() {
 }
 
 #[test]
-fn a_revoked_agent_counts_no_more_at_once() {
+fn a_revoked_agent_loses_its_vote_immediately() {
     let mut world = World::up(monitor(3));
     world.set_status(1, AgentStatus::Revoked);
     assert_eq!(world.votes(), (0, 2));
@@ -109,7 +109,7 @@ fn an_agent_that_was_never_assigned_has_no_vote() {
 }
 
 #[test]
-fn a_result_of_another_meaning_is_not_counted() {
+fn a_result_with_another_check_hash_is_ignored() {
     let mut world = World::up(monitor(3));
     world.pass(secs(1));
     let mut result = world.result(agent(0, 0), world.now, Run::Slot(world.now), &down());
@@ -129,7 +129,7 @@ fn a_result_from_the_future_is_no_vote() {
 }
 
 #[test]
-fn an_agent_votes_down_after_so_many_consecutive_failures_and_its_former_vote_stands_until_then() {
+fn an_agent_votes_down_only_after_the_required_consecutive_failures() {
     let mut world = World::up(with(|spec| spec.failures = two(3)));
     for (outcome, votes) in [
         (down(), (0, 3)),
@@ -146,7 +146,7 @@ fn an_agent_votes_down_after_so_many_consecutive_failures_and_its_former_vote_st
 }
 
 #[test]
-fn an_agent_votes_up_after_so_many_consecutive_successes_and_its_former_vote_stands_until_then() {
+fn an_agent_votes_up_only_after_the_required_consecutive_successes() {
     let mut world = World::up(with(|spec| spec.successes = two(2)));
     for (outcome, votes) in [
         (down(), (1, 2)),
@@ -162,7 +162,7 @@ fn an_agent_votes_up_after_so_many_consecutive_successes_and_its_former_vote_sta
 }
 
 #[test]
-fn the_first_other_result_of_an_agent_without_a_vote_makes_it_up() {
+fn an_agent_without_a_vote_votes_up_after_one_pass() {
     let mut world = World::silent(with(|spec| {
         spec.failures = two(2);
         spec.successes = two(3);
@@ -226,7 +226,7 @@ fn a_region_that_is_not_assigned_has_no_vote() {
 }
 
 #[test]
-fn an_agent_that_moves_to_another_region_starts_anew_there() {
+fn an_agent_that_changes_region_loses_its_vote() {
     let mut world = World::up(monitor(3));
     let moved = Input::Agent {
         agent: agent(0, 0),
@@ -239,7 +239,7 @@ fn an_agent_that_moves_to_another_region_starts_anew_there() {
 
 /// Nearly every result takes this way, so it must not grow: no judging, no allocation.
 #[test]
-fn an_up_result_that_only_renews_a_vote_takes_the_short_way() {
+fn an_up_result_that_only_renews_a_vote_takes_the_fast_path() {
     let mut world = World::up(monitor(3));
     let wake = world.state.next_wake();
     world.pass(secs(10));
@@ -305,7 +305,7 @@ fn neither_the_first_nor_the_last_to_see_an_outage_is_outvoted() {
 }
 
 #[test]
-fn a_quarantined_region_without_a_fresh_result_is_not_said_to_see_it_up() {
+fn a_quarantined_region_without_a_fresh_result_is_not_shown_as_up() {
     let mut world = World::up(monitor(3));
     world.on(Input::Quarantined(&[region(0)])).unwrap();
     for sees in ["up", "nothing"] {

@@ -80,7 +80,7 @@ fn a_slow_site_warns_once_and_clears_once() {
 }
 
 #[test]
-fn the_end_comes_after_five_intervals_and_at_least_a_minute() {
+fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
     for (interval, least) in [(5, 60), (30, 150)] {
         let mut monitor = timed();
         monitor.spec.interval = secs(interval);
@@ -107,7 +107,7 @@ impl World {
 }
 
 #[test]
-fn the_second_threshold_has_the_monitor_s_own_severity() {
+fn the_critical_threshold_uses_the_monitors_severity() {
     let mut world = World::up(timed());
     world.took = secs(2);
     let first = world.seeing(120, &degraded());
@@ -130,7 +130,7 @@ fn the_second_threshold_has_the_monitor_s_own_severity() {
 }
 
 #[test]
-fn while_an_incident_is_open_neither_is_told() {
+fn latency_notifications_are_deferred_during_an_incident() {
     let mut world = World::up(timed());
     assert_eq!(world.seeing(120, &degraded()).len(), 1);
     assert_eq!(world.seeing(600, &down()), [], "the incident says more");
@@ -143,7 +143,7 @@ fn while_an_incident_is_open_neither_is_told() {
 }
 
 #[test]
-fn a_pause_and_a_removal_are_an_end_too() {
+fn a_pause_or_removal_clears_the_warning() {
     let mut world = World::up(timed());
     world.seeing(120, &degraded());
     let mut removed = world.clone();
@@ -157,7 +157,7 @@ fn a_pause_and_a_removal_are_an_end_too() {
 }
 
 #[test]
-fn a_restart_repeats_nothing_and_forgets_no_end() {
+fn after_a_restart_a_warning_is_not_repeated_and_still_clears() {
     let mut world = World::up(timed());
     world.certificate = Some(certificate(13));
     let told = world.seeing(120, &degraded());
@@ -203,7 +203,7 @@ fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
 }
 
 #[test]
-fn of_thresholds_that_are_passed_at_once_only_the_shortest_is_told() {
+fn only_the_shortest_of_several_reached_thresholds_warns() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(3));
     let told = world.seeing(60, &Outcome::Up);
@@ -218,7 +218,7 @@ fn of_thresholds_that_are_passed_at_once_only_the_shortest_is_told() {
 
 /// An agent that was cut off sends what it saw meanwhile.
 #[test]
-fn a_result_that_comes_late_warns_of_no_certificate() {
+fn a_stale_result_causes_no_certificate_warning() {
     let mut world = World::up(monitor(3));
     world.pass(secs(3600));
     world.certificate = Some(certificate(3));
@@ -241,7 +241,7 @@ fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
 }
 
 #[test]
-fn a_renewal_is_shown_while_an_agent_is_away() {
+fn a_renewal_is_shown_while_an_agent_is_disconnected() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(5));
     world.seeing(60, &Outcome::Up);
@@ -272,7 +272,7 @@ fn a_new_threshold_counts_from_the_next_check() {
 }
 
 #[test]
-fn who_takes_every_certificate_is_warned_of_none_unless_that_is_asked_for() {
+fn an_insecure_monitor_warns_only_with_explicit_thresholds() {
     let mut insecure = monitor(3);
     let mut http = insecure.spec.kind.http().unwrap().clone();
     http.insecure = true;

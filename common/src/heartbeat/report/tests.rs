@@ -14,7 +14,7 @@ fn said(query: &str) -> Vec<String> {
 const FORM: &str = "application/x-www-form-urlencoded";
 
 #[test]
-fn queries_of_other_monitors_say_here_what_they_say_there() {
+fn queries_of_other_services_keep_their_meaning() {
     for (query, means) in [
         // Uptime Kuma; its older URLs say `true`.
         ("status=up&msg=OK&ping=", Some(Signal::Success)),
@@ -48,7 +48,7 @@ fn queries_of_other_monitors_say_here_what_they_say_there() {
 }
 
 #[test]
-fn case_blanks_and_what_came_along_when_copying_do_not_matter() {
+fn case_whitespace_and_paste_artifacts_are_ignored() {
     for query in [
         "STATUS=Down",
         "status=%20down%0D%0A",
@@ -68,7 +68,7 @@ fn case_blanks_and_what_came_along_when_copying_do_not_matter() {
 }
 
 #[test]
-fn exit_codes_of_every_system_are_failures_but_for_zero() {
+fn every_nonzero_exit_code_is_a_failure() {
     for (code, means) in [
         ("0", Signal::Exit(0)),
         ("255", Signal::Exit(255)),
@@ -81,7 +81,7 @@ fn exit_codes_of_every_system_are_failures_but_for_zero() {
 }
 
 #[test]
-fn of_several_parameters_the_worst_counts() {
+fn the_worst_of_several_parameters_wins() {
     assert_eq!(signal("status=up&exit_code=2"), Some(Signal::Exit(2)));
     assert_eq!(signal("exit_code=2&status=down"), Some(Signal::Exit(2)));
     assert_eq!(signal("status=down&exit_code=0"), Some(Signal::Fail));
@@ -90,7 +90,7 @@ fn of_several_parameters_the_worst_counts() {
 }
 
 #[test]
-fn what_is_not_understood_is_named_once_with_what_is() {
+fn an_invalid_value_is_reported_once_with_the_valid_ones() {
     let state = "ignored invalid status: use up, down or start";
     assert_eq!(said("status=purple&status=green"), [state]);
     // A number may be an exit code, where 1 is bad, or a truth value, where it is good.
@@ -114,7 +114,7 @@ fn what_is_not_understood_is_named_once_with_what_is() {
 }
 
 #[test]
-fn a_variable_that_was_not_set_is_named() {
+fn an_empty_value_is_reported() {
     assert_eq!(
         said("exit_code="),
         ["ignored empty exit_code (possibly an unset variable): use an integer"]
@@ -131,7 +131,7 @@ fn a_variable_that_was_not_set_is_named() {
 }
 
 #[test]
-fn json_that_was_put_together_badly_is_named() {
+fn malformed_json_is_reported() {
     let said = |content_type: &str, body: &str| {
         let report = Report::of_body(content_type, body.as_bytes());
         assert_eq!(report.signal, None, "{body}");
@@ -167,7 +167,7 @@ fn json_that_was_put_together_badly_is_named() {
 }
 
 #[test]
-fn a_run_is_named_as_other_monitors_name_it() {
+fn run_id_parameters_of_other_services_are_accepted() {
     let rid = |query: &str| Report::of_query(query).rid.map(String::from);
     for query in [
         "rid=a-1.b_2",
@@ -195,7 +195,7 @@ fn a_message_is_kept_unless_it_only_says_ok() {
 }
 
 #[test]
-fn a_body_that_reports_is_read_whatever_it_calls_itself() {
+fn a_report_body_is_parsed_despite_a_wrong_content_type() {
     let parts = "--x1\r\nContent-Disposition: form-data; name=\"status\"\r\n\r\ndown\r\n--x1\r\n\
                  Content-Disposition: form-data; name=\"msg\"\r\n\r\ndisk full\r\n--x1--\r\n";
     for (content_type, body) in [
@@ -232,7 +232,7 @@ fn a_body_that_reports_is_read_whatever_it_calls_itself() {
 }
 
 #[test]
-fn a_body_that_is_a_log_stays_one() {
+fn a_log_body_is_not_parsed_as_a_report() {
     for (content_type, body) in [
         (
             "application/json",
@@ -287,7 +287,7 @@ fn a_status_is_found_next_to_a_log_that_is_cut_or_not_utf_8() {
 }
 
 #[test]
-fn the_manual_names_every_parameter_and_every_word() {
+fn the_docs_list_every_parameter_and_status() {
     let manual = include_str!("../../../../docs/getting-started/migrating.md");
     let section = manual.split("### Coming from another monitor").nth(1);
     let table = section.unwrap().split("\n| Service |").next().unwrap();
@@ -310,7 +310,7 @@ fn the_manual_names_every_parameter_and_every_word() {
 
 proptest! {
     #[test]
-    fn nothing_that_is_sent_panics(query in ".{0,60}", start in "--x|[{]|a=b&", rest in ".{0,60}") {
+    fn arbitrary_input_never_panics(query in ".{0,60}", start in "--x|[{]|a=b&", rest in ".{0,60}") {
         let _ = Report::of_query(&query);
         for content_type in [FORM, "multipart/form-data", ""] {
             let _ = Report::of_body(content_type, format!("{start}{rest}").as_bytes());

@@ -10,7 +10,7 @@ use super::reading;
 use crate::duration;
 
 /// The shorthands that systemd defines.
-const NAMED: [(&str, &str); 9] = [
+const SYSTEMD_SHORTHANDS: [(&str, &str); 9] = [
     ("minutely", "* * * * *"),
     ("hourly", "0 * * * *"),
     ("daily", "0 0 * * *"),
@@ -36,9 +36,9 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
         words.pop();
     }
     if let [name] = words[..] {
-        let mut known = NAMED.iter();
+        let mut known = SYSTEMD_SHORTHANDS.iter();
         if let Some((_, cron)) = known.find(|(known, _)| known.eq_ignore_ascii_case(name)) {
-            return spelled(&cron.split(' ').collect::<Vec<_>>(), tz);
+            return cron_suggestion(&cron.split(' ').collect::<Vec<_>>(), tz);
         }
     }
     let mut words = words.into_iter().peekable();
@@ -63,7 +63,7 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
     }
     let fields = [minute, hour, day, month].map(field);
     let [minute, hour, day, month] = &fields;
-    spelled(&[minute, hour, day, month, &weekday], tz)
+    cron_suggestion(&[minute, hour, day, month, &weekday], tz)
 }
 
 /// Converts the argument of `cron(…)`: five fields and a year.
@@ -83,7 +83,7 @@ pub(super) fn eventbridge(text: &str) -> Option<Spelling> {
         days.chars().map(name).collect::<String>() + rest
     };
     let weekday: Vec<String> = weekday.split(',').map(item).collect();
-    spelled(&[minute, hour, day, month, &weekday.join(",")], None)
+    cron_suggestion(&[minute, hour, day, month, &weekday.join(",")], None)
 }
 
 /// Converts the argument of `rate(…)`, such as `5 minutes`.
@@ -96,7 +96,7 @@ pub(super) fn rate(text: &str) -> Option<Spelling> {
 }
 
 /// A suggestion for `fields`, if they form a valid cron expression.
-fn spelled(fields: &[&str], tz: Option<String>) -> Option<Spelling> {
+fn cron_suggestion(fields: &[&str], tz: Option<String>) -> Option<Spelling> {
     let (cron, _) = reading::read_parts(fields).ok()?;
     Some(Spelling {
         cron: Some(cron),
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_systemd_timers_are_written_in_five_fields() {
+    fn systemd_timers_are_converted_to_cron() {
         for (given, flags) in [
             ("daily", "--cron '0 0 * * *'"),
             ("weekly UTC", "--cron '0 0 * * 1' --tz UTC"),
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn schedules_of_eventbridge_count_weekdays_from_one() {
+    fn eventbridge_weekdays_are_numbered_from_one() {
         for (given, flags) in [
             ("0 2 * * ? *", "--cron '0 2 * * *'"),
             ("0 2 ? * 2-6 *", "--cron '0 2 * * MON-FRI'"),

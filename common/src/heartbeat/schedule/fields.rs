@@ -43,7 +43,7 @@ impl Fields {
         while date.year() <= last_year {
             if !has(self.months, date.month()) {
                 date = date.last_of_month().tomorrow().ok()?;
-            } else if !self.names_day(date) {
+            } else if !self.matches_day(date) {
                 date = date.tomorrow().ok()?;
             } else if let Some(time) = self.first_time_from(time) {
                 return Some(date.to_datetime(time));
@@ -71,23 +71,23 @@ impl Fields {
         None
     }
 
-    fn names_day(&self, date: Date) -> bool {
-        let (by_month, by_week) = (self.names_day_of_month(date), self.names_weekday(date));
+    fn matches_day(&self, date: Date) -> bool {
+        let (by_month, by_week) = (self.matches_day_of_month(date), self.matches_weekday(date));
         match self.both_days {
             true => by_month && by_week,
             false => by_month || by_week,
         }
     }
 
-    fn names_day_of_month(&self, date: Date) -> bool {
+    fn matches_day_of_month(&self, date: Date) -> bool {
         let day = date.day();
         has(self.days, day)
             || self.last_day && day == date.days_in_month()
-            || self.near_days != 0 && self.is_near(date)
+            || self.near_days != 0 && self.is_nearest_weekday(date)
     }
 
     /// Whether `date` is the nearest weekday in its month to one of `near_days`.
-    fn is_near(&self, date: Date) -> bool {
+    fn is_nearest_weekday(&self, date: Date) -> bool {
         let wanted = (1..=date.days_in_month()).filter(|day| has(self.near_days, *day));
         wanted.into_iter().any(|day| {
             let Ok(target) = Date::new(date.year(), date.month(), day) else {
@@ -104,7 +104,7 @@ impl Fields {
         })
     }
 
-    fn names_weekday(&self, date: Date) -> bool {
+    fn matches_weekday(&self, date: Date) -> bool {
         let weekday = date.weekday().to_sunday_zero_offset();
         let nth = (date.day() - 1) / 7;
         has(self.weekdays, weekday)

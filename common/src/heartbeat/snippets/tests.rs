@@ -62,7 +62,7 @@ fn says(spec: &HeartbeatSpec, tool: &str, line: &str) {
 }
 
 #[test]
-fn each_has_the_url_as_it_is_and_nothing_is_left_open() {
+fn every_snippet_contains_the_url_and_no_placeholder() {
     let limited = HeartbeatDraft {
         cron: Some("0 2 * * *".to_owned()),
         max_run: Some(Duration::from_secs(7_200)),
@@ -84,7 +84,7 @@ fn each_has_the_url_as_it_is_and_nothing_is_left_open() {
 }
 
 #[test]
-fn each_tries_for_half_a_minute_also_where_nobody_listens() {
+fn every_snippet_retries_refused_connections_for_30_s() {
     for Snippet { tool, text, .. } in all(URL, &cron("*/5 * * * *", "UTC")) {
         let curls = text.matches("curl -").count();
         let patient = text.matches("--retry 5 --retry-connrefused").count();
@@ -116,7 +116,7 @@ fn a_job_runs_often_enough_for_its_period() {
 }
 
 #[test]
-fn each_scheduler_has_the_times_in_its_own_spelling() {
+fn each_scheduler_gets_its_own_syntax() {
     let weekly = cron("30 1-5/2 * JAN-mar MON-fri", "Europe/Berlin");
     let calendar = "OnCalendar=Mon,Tue,Wed,Thu,Fri *-01..03-* 01..05/2:30:00 Europe/Berlin";
     says(&weekly, "systemd", calendar);
@@ -148,7 +148,7 @@ fn each_scheduler_has_the_times_in_its_own_spelling() {
 }
 
 #[test]
-fn the_portable_spelling_has_the_same_times() {
+fn the_portable_expression_matches_the_same_times() {
     let odd = [
         "*/7 3/5 * feb-Apr 1/2",
         "5,35 0-23/3 1-31/9 * *",
@@ -177,7 +177,7 @@ fn the_portable_spelling_has_the_same_times() {
 }
 
 #[test]
-fn a_day_of_either_sort_is_said_where_it_can_be() {
+fn day_of_month_or_weekday_is_converted_where_supported() {
     let either = cron("0 2 1,15 * 1", "UTC");
     says(&either, "systemd", "OnCalendar=*-*-01,15 02:00:00 UTC");
     says(&either, "systemd", "OnCalendar=Mon *-*-* 02:00:00 UTC");
@@ -191,7 +191,7 @@ fn a_day_of_either_sort_is_said_where_it_can_be() {
 }
 
 #[test]
-fn what_only_few_schedulers_know_is_left_out() {
+fn schedulers_that_cannot_express_the_schedule_are_omitted() {
     for odd in ["0 2 L * *", "0 2 * * 5#3", "0 2 15W * *", "0 2 */2 * 6"] {
         let tools = tools(&cron(odd, "UTC"));
         for tool in ["kubernetes", "github-actions", "apscheduler", "celery"] {
@@ -201,7 +201,7 @@ fn what_only_few_schedulers_know_is_left_out() {
 }
 
 #[test]
-fn a_longest_run_and_the_time_for_pings_end_runs_where_the_tool_can() {
+fn tool_timeouts_cover_the_maximum_run_time_and_the_pings() {
     let limited = spec(HeartbeatDraft {
         every: Some(Duration::from_secs(90_000)),
         max_run: Some(Duration::from_secs(90)),
@@ -214,7 +214,7 @@ fn a_longest_run_and_the_time_for_pings_end_runs_where_the_tool_can() {
 }
 
 #[test]
-fn files_are_named_as_all_systems_allow() {
+fn file_names_are_portable() {
     says(&every(90_000), "github-actions", "name: nightly-cleanup-2");
     let long = format!("{} b", "a".repeat(51));
     assert_eq!(file_name(&long), "a".repeat(51));
@@ -234,7 +234,7 @@ fn files_are_named_as_all_systems_allow() {
 }
 
 #[test]
-fn a_line_of_a_crontab_has_only_what_cron_knows() {
+fn crontab_lines_use_only_standard_syntax() {
     for (given, line) in [
         ("*/15 7/4 * * MON-FRI", "*/15 7-23/4 * * MON-FRI"),
         ("5/20 2 * * FRI-SUN", "5-59/20 2 * * 5-7"),
@@ -252,7 +252,7 @@ fn a_line_of_a_crontab_has_only_what_cron_knows() {
 }
 
 #[test]
-fn a_step_beyond_its_field_is_one_value_for_schedulers_that_refuse_it() {
+fn an_oversized_step_becomes_a_single_value() {
     let odd = cron("*/60 */24 * * *", "UTC");
     says(&odd, "kubernetes", "schedule: \"0 0 * * *\"");
     says(&odd, "systemd", "OnCalendar=*-*-* 00:00:00 UTC");
@@ -260,7 +260,7 @@ fn a_step_beyond_its_field_is_one_value_for_schedulers_that_refuse_it() {
 }
 
 #[test]
-fn timers_know_the_last_and_the_nth_day_of_a_month() {
+fn systemd_timers_support_the_last_and_nth_day_of_a_month() {
     for (given, calendar) in [
         ("0 2 L * *", "*-*~01 02:00:00"),
         ("*/60 2 * * 5#3", "Fri *-*-15..21 02:00:00"),

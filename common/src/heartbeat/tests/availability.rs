@@ -11,7 +11,7 @@ fn downtime(from: Time, to: Time, stepped: Duration) -> Option<Gap> {
 }
 
 #[test]
-fn more_than_six_seconds_between_two_looks_are_own_downtime() {
+fn a_gap_of_over_six_seconds_between_polls_is_downtime() {
     let mut clocks = Availability::new(None);
     assert_eq!(clocks.look(Open, START, secs(0)), None);
     assert_eq!(clocks.look(Open, START + secs(6), secs(6)), None);
@@ -36,7 +36,7 @@ fn more_than_six_seconds_between_two_looks_are_own_downtime() {
 }
 
 #[test]
-fn a_start_was_down_since_the_last_mark() {
+fn a_restart_is_downtime_since_the_last_mark() {
     let mut clocks = Availability::new(Some(START - secs(2)));
     assert_eq!(clocks.look(Closed, START, secs(0)), None);
     let up = START + secs(1);

@@ -4,7 +4,7 @@ use super::*;
 use HeartbeatStatus::{Down, Late, New, Paused, Up};
 
 #[test]
-fn a_silent_job_alarms_once_after_its_period_and_not_before() {
+fn a_missed_ping_alerts_once_after_the_interval() {
     let mut world = World::begin(&every(mins(5)), at("2026-11-25T10:00:00Z"));
     assert_eq!(world.status(), New);
     world.success();
@@ -31,7 +31,7 @@ fn a_silent_job_alarms_once_after_its_period_and_not_before() {
 }
 
 #[test]
-fn twenty_five_hours_tolerate_a_job_of_twenty_four() {
+fn a_25_hour_interval_tolerates_a_daily_job() {
     let mut world = World::begin(&every(hours(25)), at("2026-10-01T02:00:00Z"));
     for day in 0..60_u64 {
         // Some runs take a minute, some most of an hour.
@@ -46,7 +46,7 @@ fn twenty_five_hours_tolerate_a_job_of_twenty_four() {
 }
 
 #[test]
-fn a_new_heartbeat_never_alarms_unless_it_was_asked_to() {
+fn a_new_heartbeat_alerts_only_with_alarm_before_first_ping() {
     let begin = at("2026-11-25T10:00:00Z");
     let mut world = World::begin(&every(mins(5)), begin);
     world.pass(hours(24 * 365));
@@ -110,7 +110,7 @@ fn a_paused_heartbeat_is_silent_and_a_ping_does_not_resume_it() {
 }
 
 #[test]
-fn a_crash_right_after_an_edit_counts_from_the_start_and_not_by_the_former_schedule() {
+fn a_crash_right_after_an_edit_restarts_the_schedule() {
     let mut world = World::begin(&every(hours(25)), at("2026-11-25T10:00:00Z"));
     world.success();
     world.committed = world.state.durable();

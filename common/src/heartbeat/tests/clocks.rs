@@ -6,7 +6,7 @@ use HeartbeatStatus::{Down, Up};
 const BEGIN: &str = "2026-11-25T10:00:00Z";
 
 #[test]
-fn short_downtimes_without_end_postpone_a_miss_only_so_far_and_then_it_is_listed() {
+fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
     for every_span in [secs(10), mins(5), hours(1), hours(25)] {
         let mut world = World::begin(&every(every_span), at(BEGIN));
         world.success();
@@ -28,7 +28,7 @@ fn short_downtimes_without_end_postpone_a_miss_only_so_far_and_then_it_is_listed
 }
 
 #[test]
-fn after_a_clock_was_set_back_no_incident_begins_ahead_of_it() {
+fn no_incident_starts_in_the_future_after_a_clock_is_set_back() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
     world.says(Signal::Fail);
@@ -54,7 +54,7 @@ fn after_a_clock_was_set_back_no_incident_begins_ahead_of_it() {
 }
 
 #[test]
-fn an_incident_that_was_open_when_the_clock_was_set_back_leaves_no_future_behind() {
+fn a_clock_set_back_during_an_incident_leaves_no_future_timestamps() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.says(Signal::Fail);
     world.pass(mins(10));

@@ -68,7 +68,7 @@ fn fields_are_read_as_cron_reads_them() {
 }
 
 #[test]
-fn names_stand_for_expressions() {
+fn shortcuts_expand_to_expressions() {
     let from = "2026-11-25T10:30:00Z";
     for (name, first) in [
         ("@hourly", "2026-11-25T11:00Z"),
@@ -89,7 +89,7 @@ fn names_stand_for_expressions() {
 }
 
 #[test]
-fn month_ends_are_months_ends_all_year_round() {
+fn the_last_day_matches_in_every_month() {
     assert_eq!(
         due("0 6 L * *", "UTC", "2026-11-01T00:00:00Z", 4),
         [
@@ -127,7 +127,7 @@ fn month_ends_are_months_ends_all_year_round() {
 }
 
 #[test]
-fn leap_days_come_when_they_come() {
+fn leap_days_match_only_in_leap_years() {
     assert_eq!(
         due("0 0 29 2 *", "UTC", "2026-11-25T00:00:00Z", 2),
         ["2028-02-29T00:00Z", "2032-02-29T00:00Z"]
@@ -143,14 +143,14 @@ fn leap_days_come_when_they_come() {
 }
 
 #[test]
-fn what_is_never_due_is_refused() {
+fn an_expression_that_never_matches_is_rejected() {
     for never in ["0 0 30 2 *", "0 0 31 2,4,6,9,11 *", "0 0 30 FEB *"] {
         assert!(refusal(never).contains("never be due"), "{never}");
     }
 }
 
 #[test]
-fn what_is_no_expression_is_refused_in_one_line_that_says_why() {
+fn an_invalid_expression_gets_a_one_line_error() {
     for (bad, why) in [
         ("", "it has 0 fields instead of 5"),
         ("daily", "it has 1 field instead of 5"),
@@ -179,7 +179,7 @@ fn what_is_no_expression_is_refused_in_one_line_that_says_why() {
 }
 
 #[test]
-fn a_wrong_zone_hides_no_wrong_expression() {
+fn an_invalid_zone_and_expression_are_both_reported() {
     let wrong = |expression: &str, zone: &str| {
         let known = crate::monitor::draft::Known::default();
         let problems = cron(expression, zone).check(&known).unwrap_err();
@@ -235,7 +235,7 @@ fn field(min: u8, max: u8) -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn it_agrees_with_another_reader_of_cron(
+    fn due_times_agree_with_an_independent_cron_parser(
         minute in field(0, 59), hour in field(0, 23), day in field(1, 28),
         month in field(1, 12), weekday in field(0, 6),
         after in 1_700_000_000_i64..1_900_000_000,
@@ -254,7 +254,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(text in "[-0-9A-Za-zä*/,#@?='\" ]{0,30}", after in any::<i64>()) {
+    fn arbitrary_input_never_panics(text in "[-0-9A-Za-zä*/,#@?='\" ]{0,30}", after in any::<i64>()) {
         if let Ok(cron) = Cron::parse(&text, "Europe/Berlin") {
             let kept = Cron::parse(cron.expression(), cron.time_zone());
             prop_assert_eq!(kept.as_ref(), Ok(&cron));
@@ -264,7 +264,7 @@ proptest! {
 }
 
 #[test]
-fn a_step_beyond_its_field_names_the_first_value_alone() {
+fn an_oversized_step_matches_only_the_first_value() {
     let from = "2026-11-25T10:30:00Z";
     for (given, same) in [
         ("*/60 * * * *", "0 * * * *"),
@@ -302,7 +302,7 @@ fn explained(expression: &str) -> (String, String) {
 }
 
 #[test]
-fn a_line_of_a_crontab_is_told_apart_into_what_belongs_here_and_what_does_not() {
+fn a_crontab_line_is_split_into_its_schedule_and_extra_parts() {
     for (line, why, flags) in [
         (
             "15 0 * * * root /usr/local/bin/job",
@@ -355,7 +355,7 @@ fn a_line_of_a_crontab_is_told_apart_into_what_belongs_here_and_what_does_not() 
 }
 
 #[test]
-fn fields_for_seconds_and_years_are_named() {
+fn seconds_and_year_fields_are_identified() {
     let seconds = "it has 6 fields instead of 5: the first field is seconds";
     let years = "it has 6 fields instead of 5: the last field is the year";
     for (given, why, flags) in [
@@ -378,7 +378,7 @@ fn fields_for_seconds_and_years_are_named() {
 }
 
 #[test]
-fn of_six_fields_that_may_say_two_things_both_are_offered() {
+fn six_ambiguous_fields_get_two_suggestions() {
     let why =
         "it has 6 fields instead of 5: either the last `*` is extra or the first field is seconds";
     for (given, flags) in [
@@ -396,7 +396,7 @@ fn of_six_fields_that_may_say_two_things_both_are_offered() {
 }
 
 #[test]
-fn what_is_pasted_from_a_crontab_or_another_scheduler_is_explained() {
+fn crontabs_and_foreign_syntax_are_diagnosed() {
     for (given, why, flags) in [
         (
             "# every night\n0 2 * * *\n",
@@ -452,7 +452,7 @@ fn what_is_pasted_from_a_crontab_or_another_scheduler_is_explained() {
 }
 
 #[test]
-fn a_range_that_runs_backwards_is_written_as_two() {
+fn a_reversed_range_is_suggested_as_two_ranges() {
     for (given, flags) in [
         ("0 22-6 * * *", "--cron '0 22-23,0-6 * * *'"),
         ("0 22-0 * * *", "--cron '0 22-23,0 * * *'"),
@@ -469,7 +469,7 @@ fn a_range_that_runs_backwards_is_written_as_two() {
 }
 
 #[test]
-fn what_cannot_be_mended_has_every_reason_and_no_spelling() {
+fn an_unfixable_expression_lists_all_errors_without_a_suggestion() {
     let (why, flags) = explained("0 25 * * * root /bin/job");
     assert!(why.contains("a user and a command; the hour `25`"), "{why}");
     assert_eq!(flags, "");
@@ -478,7 +478,7 @@ fn what_cannot_be_mended_has_every_reason_and_no_spelling() {
 }
 
 #[test]
-fn a_remedy_is_said_in_flags_keys_and_fields() {
+fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
     let known = crate::monitor::draft::Known::default();
     let remedy = |expression: &str| {
         let problems = cron(expression, "UTC").check(&known).unwrap_err();
@@ -506,7 +506,7 @@ fn a_remedy_is_said_in_flags_keys_and_fields() {
 }
 
 #[test]
-fn the_next_times_are_those_of_the_clock_also_shortly_before_one() {
+fn the_preview_includes_an_imminent_due_time() {
     let cron = Cron::parse("0 2 * * *", "UTC").unwrap();
     let times = cron.times_after(at("2026-11-25T01:59:00Z"), 2);
     assert_eq!(

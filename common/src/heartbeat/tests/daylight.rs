@@ -121,7 +121,7 @@ fn world(expression: &str, zone: &str, change: Time) -> World {
 }
 
 #[test]
-fn no_habit_of_a_runner_is_an_alarm() {
+fn no_scheduler_behavior_causes_a_false_alert() {
     for (zone, change) in CHANGES {
         let change = at(change);
         for expression in EXPRESSIONS {
@@ -143,7 +143,7 @@ fn no_habit_of_a_runner_is_an_alarm() {
 }
 
 #[test]
-fn a_job_that_falls_silent_is_noticed_whatever_the_clocks_do() {
+fn a_stopped_job_is_detected_across_dst_changes() {
     let grace = CRON_GRACE_DEFAULT;
     for (zone, change) in CHANGES {
         let change = at(change);
@@ -196,7 +196,7 @@ fn a_frequent_job_is_watched_through_the_repeated_hour() {
 }
 
 #[test]
-fn a_time_that_does_not_exist_expects_nothing() {
+fn a_skipped_time_expects_no_ping() {
     let mut world = World::begin(
         &cron("30 2 * * *", "Europe/Berlin"),
         at("2026-03-28T01:30:00Z"),
@@ -207,7 +207,7 @@ fn a_time_that_does_not_exist_expects_nothing() {
 }
 
 #[test]
-fn a_time_that_comes_twice_may_be_pinged_at_either() {
+fn a_repeated_time_accepts_a_ping_at_either_occurrence() {
     let begin = at("2026-10-24T00:30:00Z");
     let mut world = World::begin(&cron("30 2 * * *", "Europe/Berlin"), begin);
     world.success();
@@ -232,7 +232,7 @@ fn a_time_that_comes_twice_may_be_pinged_at_either() {
 }
 
 #[test]
-fn half_an_hour_of_lord_howe_is_half_an_hour() {
+fn the_30_minute_shift_of_lord_howe_is_handled() {
     // 01:30 to 02:00 comes twice on 5 April 2026; 02:00 to 02:30 is missing on 4 October.
     let begin = at("2026-04-03T14:45:00Z");
     let mut world = World::begin(&cron("45 1 * * *", "Australia/Lord_Howe"), begin);
@@ -258,7 +258,7 @@ fn half_an_hour_of_lord_howe_is_half_an_hour() {
 }
 
 #[test]
-fn a_period_does_not_care_what_clocks_show() {
+fn intervals_are_unaffected_by_dst() {
     let mut world = World::begin(&every(hours(25)), at("2026-10-20T00:30:00Z"));
     let from = world.now;
     for run in runs(

@@ -10,7 +10,7 @@ fn id(n: u8) -> MonitorId {
 }
 
 #[test]
-fn the_first_deadline_is_found_of_any_number() {
+fn the_earliest_of_many_deadlines_is_found() {
     let mut deadlines = Deadlines::new();
     assert_eq!(deadlines.first(), None);
     for n in 1..=9 {
@@ -25,7 +25,7 @@ fn the_first_deadline_is_found_of_any_number() {
 }
 
 #[test]
-fn a_deadline_fires_a_second_after_it_was_found_and_is_judged_as_of_then() {
+fn a_deadline_fires_a_second_after_detection_with_the_detection_time() {
     for late in [MILLI, secs(5), hours(3)] {
         let mut deadlines = Deadlines::new();
         deadlines.set(id(1), Some(BEGIN));
@@ -51,7 +51,7 @@ fn a_deadline_fires_a_second_after_it_was_found_and_is_judged_as_of_then() {
 }
 
 #[test]
-fn beside_other_coordinators_a_deadline_fires_two_seconds_later() {
+fn forwarding_delays_a_deadline_by_two_seconds() {
     let mut deadlines = Deadlines::new();
     deadlines.set_forwarded(true);
     deadlines.set(id(1), Some(BEGIN));

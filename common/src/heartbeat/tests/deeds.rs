@@ -21,7 +21,7 @@ fn resolve(world: &mut World, force: bool) -> Result<(), Refusal> {
 }
 
 #[test]
-fn an_incident_can_be_taken_and_talked_about() {
+fn an_incident_can_be_acknowledged_and_commented_on() {
     let mut world = missed();
     let (by, note) = ("ada".to_owned(), "looking".to_owned());
     world
@@ -52,7 +52,7 @@ fn an_incident_can_be_taken_and_talked_about() {
 }
 
 #[test]
-fn what_is_closed_by_hand_stays_closed_until_the_next_sign_of_life() {
+fn a_manual_resolution_mutes_until_the_next_ping() {
     let mut world = missed();
     assert_eq!(resolve(&mut world, false), Err(Refusal::StillSilent));
     assert_eq!(world.status(), Down);
@@ -70,7 +70,7 @@ fn what_is_closed_by_hand_stays_closed_until_the_next_sign_of_life() {
 }
 
 #[test]
-fn a_failure_closed_by_hand_does_not_excuse_the_next_miss() {
+fn a_manually_resolved_failure_does_not_mute_the_next_miss() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.says(Signal::Fail);
     resolve(&mut world, true).unwrap();
@@ -80,7 +80,7 @@ fn a_failure_closed_by_hand_does_not_excuse_the_next_miss() {
 }
 
 #[test]
-fn an_edit_of_the_schedule_counts_anew() {
+fn editing_the_schedule_restarts_the_deadline() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.success();
     world.pass(hours(10));
@@ -107,7 +107,7 @@ fn an_edit_of_the_schedule_counts_anew() {
 }
 
 #[test]
-fn an_edit_of_the_grace_or_the_labels_moves_only_what_it_says() {
+fn editing_the_grace_or_labels_does_not_restart_the_schedule() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
     world.pass(mins(30));
@@ -120,7 +120,7 @@ fn an_edit_of_the_grace_or_the_labels_moves_only_what_it_says() {
 }
 
 #[test]
-fn a_new_limit_does_not_alarm_of_runs_that_began_long_ago() {
+fn a_new_run_limit_does_not_alert_on_old_runs() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.says(Signal::Start);
     world.pass(hours(3));
@@ -130,7 +130,7 @@ fn a_new_limit_does_not_alarm_of_runs_that_began_long_ago() {
 }
 
 #[test]
-fn a_limit_that_is_taken_away_alarms_nobody_by_itself() {
+fn removing_the_run_limit_does_not_alert() {
     let mut draft = every(hours(1));
     draft.grace = Some(mins(5));
     draft.max_run = Some(hours(6));
@@ -177,7 +177,7 @@ fn a_limit_that_is_taken_away_alarms_nobody_by_itself() {
 }
 
 #[test]
-fn removal_closes_what_is_open() {
+fn removal_closes_the_incident() {
     let mut world = missed();
     world.put(Input::Removed).unwrap();
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Removed));
@@ -185,7 +185,7 @@ fn removal_closes_what_is_open() {
 }
 
 #[test]
-fn pauses_and_removals_take_back_what_was_unobserved() {
+fn pauses_and_removals_clear_an_unobserved_miss() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
     world.pass(mins(50));
@@ -197,7 +197,7 @@ fn pauses_and_removals_take_back_what_was_unobserved() {
 }
 
 #[test]
-fn evidence_says_why_and_what_would_have_been_in_time() {
+fn evidence_includes_the_rule_and_the_deadline() {
     let world = missed();
     let evidence = world.open().transitions[0].evidence.as_ref().unwrap();
     assert_eq!(

@@ -92,7 +92,7 @@ fn a_short_downtime_moves_a_cron_deadline_only_where_the_ping_was_due() {
 }
 
 #[test]
-fn a_long_downtime_excuses_a_miss_where_it_touches_the_span() {
+fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
     for length in [secs(31), mins(20), hours(9)] {
         for (minute, excused) in [
             (0, 35),
@@ -176,7 +176,7 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
 }
 
 #[test]
-fn what_was_missed_before_the_downtime_alarms_all_the_same() {
+fn a_miss_before_the_downtime_still_alerts() {
     for length in [secs(5), secs(31), hours(5)] {
         let mut world = hourly();
         // The tick of the deadline had not come yet when we went down.
@@ -188,7 +188,7 @@ fn what_was_missed_before_the_downtime_alarms_all_the_same() {
 }
 
 #[test]
-fn a_deadline_in_its_very_millisecond_was_not_over_when_we_went_down() {
+fn a_deadline_exactly_at_the_start_of_a_downtime_has_not_expired() {
     let mut world = hourly();
     world.now = at(BEGIN) + mins(70);
     world.down_for(hours(1));
@@ -239,7 +239,7 @@ fn two_downtimes_with_no_tick_between_lose_neither() {
 }
 
 #[test]
-fn a_run_whose_end_may_be_lost_gets_its_time_again() {
+fn a_run_limit_restarts_if_the_end_ping_may_be_lost() {
     let mut draft = every(hours(24));
     draft.max_run = Some(hours(2));
     let mut world = World::begin(&draft, at(BEGIN));
@@ -259,7 +259,7 @@ fn a_run_whose_end_may_be_lost_gets_its_time_again() {
 }
 
 #[test]
-fn a_clock_set_back_prolongs_no_period() {
+fn a_clock_set_back_does_not_lengthen_the_interval() {
     let mut world = hourly();
     world.pass(mins(30));
     world.now = world.now - hours(3);
@@ -300,7 +300,7 @@ fn a_downtime_makes_a_late_ping_less_late() {
 }
 
 #[test]
-fn a_clock_set_forward_early_in_a_period_takes_nothing_of_it() {
+fn a_clock_set_forward_early_in_an_interval_does_not_shorten_it() {
     let mut world = World::begin(&every(hours(4)), at(BEGIN));
     world.success();
     world.pass(mins(10));
@@ -323,7 +323,7 @@ fn a_clock_set_forward_early_in_a_period_takes_nothing_of_it() {
 }
 
 #[test]
-fn pings_after_the_clock_was_set_back_count_also_when_they_are_put_again_after_a_crash() {
+fn pings_after_a_clock_is_set_back_also_count_in_a_replay() {
     let mut world = World::begin(&every(secs(60)), at(BEGIN));
     world.pass(hours(1));
     world.success();

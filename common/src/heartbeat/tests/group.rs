@@ -66,7 +66,7 @@ fn world(draft: &HeartbeatDraft) -> World {
 }
 
 #[test]
-fn beyond_a_hundred_in_a_second_pings_share_a_row_over_many_groups() {
+fn pings_above_100_per_second_share_a_record_across_batches() {
     let mut world = world(&every(mins(5)));
     for n in 0..1000_u64 {
         let rid = format!("run-{n}");
@@ -88,7 +88,7 @@ fn beyond_a_hundred_in_a_second_pings_share_a_row_over_many_groups() {
 }
 
 #[test]
-fn of_each_kind_the_last_is_stored_in_its_place_among_the_others() {
+fn the_last_ping_of_each_type_is_stored_in_order() {
     let mut world = world(&every(mins(5)));
     world.fill();
     let said = [
@@ -110,7 +110,7 @@ fn of_each_kind_the_last_is_stored_in_its_place_among_the_others() {
 }
 
 #[test]
-fn one_that_was_overtaken_is_counted_and_undoes_nothing() {
+fn an_out_of_order_ping_is_counted_without_replacing_a_newer_one() {
     let mut world = world(&every(mins(5)));
     world.pass(secs(10));
     world.fill();
@@ -125,7 +125,7 @@ fn one_that_was_overtaken_is_counted_and_undoes_nothing() {
 }
 
 #[test]
-fn what_ends_a_run_that_is_open_is_stored_by_itself() {
+fn the_end_of_an_open_run_gets_its_own_record() {
     let mut draft = every(hours(1));
     draft.max_run = Some(mins(1));
     let mut world = world(&draft);
@@ -147,7 +147,7 @@ fn what_ends_a_run_that_is_open_is_stored_by_itself() {
 }
 
 #[test]
-fn a_run_that_begins_and_ends_within_one_group_is_known() {
+fn a_run_within_one_batch_is_tracked() {
     let mut draft = every(hours(1));
     draft.max_run = Some(mins(1));
     let mut world = world(&draft);
@@ -183,7 +183,7 @@ fn a_start_with_a_new_run_id_begins_no_run_beyond_the_limit() {
 }
 
 #[test]
-fn a_second_has_so_many_rows_whatever_comes() {
+fn records_per_second_are_bounded() {
     let mut world = world(&every(mins(5)));
     let rids: Vec<String> = (0..400).map(|n| (n % 150).to_string()).collect();
     for second in 1..=3_u64 {
@@ -201,7 +201,7 @@ fn a_second_has_so_many_rows_whatever_comes() {
 }
 
 #[test]
-fn a_clock_that_is_set_back_makes_room_again() {
+fn a_clock_set_back_resets_the_rate_limit() {
     let mut world = world(&every(mins(5)));
     world.fill();
     assert!(world.group([now(Signal::Success)])[0].shared);
@@ -211,7 +211,7 @@ fn a_clock_that_is_set_back_makes_room_again() {
 }
 
 #[test]
-fn a_row_that_pings_share_marks_no_run() {
+fn a_shared_record_marks_no_run() {
     let mut world = world(&every(mins(5)));
     let mut pings = world.group([now(Signal::Start)]);
     world.pass(secs(1));
@@ -258,7 +258,7 @@ fn groups() -> impl Strategy<Value = Vec<Group>> {
 
 proptest! {
     #[test]
-    fn thinned_pings_bring_about_the_same_and_a_crash_changes_nothing(
+    fn aggregation_and_crashes_do_not_change_the_resulting_state(
         groups in groups(), limited in any::<bool>(),
     ) {
         let mut draft = every(secs(2));

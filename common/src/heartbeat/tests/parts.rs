@@ -7,7 +7,7 @@ fn id(n: u8) -> MonitorId {
 }
 
 #[test]
-fn of_the_last_ten_pings_bodies_are_kept() {
+fn the_bodies_of_the_last_ten_pings_are_kept() {
     let mut world = World::begin(&every(mins(5)), at("2026-11-25T10:00:00Z"));
     let mut dropped = Vec::new();
     for seq in 1..=40_u64 {
@@ -29,7 +29,7 @@ fn of_the_last_ten_pings_bodies_are_kept() {
 }
 
 #[test]
-fn a_group_of_pings_keeps_ten_bodies_of_itself() {
+fn a_batch_keeps_only_its_last_ten_bodies() {
     let mut world = World::begin(&every(mins(5)), at("2026-11-25T10:00:00Z"));
     let mut group = Vec::new();
     let mut dropped = Vec::new();
@@ -49,7 +49,7 @@ fn a_group_of_pings_keeps_ten_bodies_of_itself() {
 }
 
 #[test]
-fn the_oldest_bodies_go_when_all_take_too_much() {
+fn the_oldest_bodies_are_evicted_at_the_size_limit() {
     let mut bodies = Bodies::at_most(1_000);
     bodies.load(
         id(1),
@@ -111,7 +111,7 @@ fn marks_pair_starts_with_their_ends() {
 }
 
 #[test]
-fn a_slug_is_what_a_url_can_say() {
+fn slugs_are_url_safe() {
     for (name, wanted) in [
         ("nightly_cleanup", "nightly-cleanup"),
         ("DB  Backup (eu)", "db-backup-eu"),
@@ -125,7 +125,7 @@ fn a_slug_is_what_a_url_can_say() {
 }
 
 #[test]
-fn a_hundred_thousand_of_them_fit_in_little_memory() {
+fn a_hundred_thousand_heartbeats_fit_in_little_memory() {
     let size = std::mem::size_of::<HeartbeatState>();
     assert!(size <= 1_024, "{size} bytes");
 }

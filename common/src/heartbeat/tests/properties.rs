@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn a_period_alarms_exactly_of_silence(
+    fn an_interval_alerts_exactly_when_a_ping_is_missed(
         minutes in 1..120_u64, grace in 0..30_u64,
         events in prop::collection::vec(
             prop_oneof![
@@ -193,7 +193,7 @@ proptest! {
     }
 
     #[test]
-    fn a_cron_job_that_pings_in_its_windows_is_never_alarmed(
+    fn a_cron_job_that_pings_in_its_windows_never_alerts(
         expression in prop_oneof![
             Just("*/15 * * * *"), Just("30 2 * * *"), Just("7 1-3 * * 1-5"), Just("0 0 L * *"),
         ],

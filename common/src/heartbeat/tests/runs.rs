@@ -13,7 +13,7 @@ fn limited() -> World {
 }
 
 #[test]
-fn a_failure_opens_at_once_and_once_and_a_success_closes() {
+fn a_failure_opens_one_incident_immediately_and_a_success_resolves_it() {
     for (signal, text) in [
         (Signal::Fail, "the job reported a failure"),
         (Signal::Exit(3), "exit code 3"),
@@ -40,7 +40,7 @@ fn a_failure_opens_at_once_and_once_and_a_success_closes() {
 }
 
 #[test]
-fn an_incident_says_what_the_job_said_of_its_failure() {
+fn an_incident_includes_the_failure_message() {
     for (signal, text) in [
         (Signal::Fail, "the job reported a failure: disk full"),
         (Signal::Exit(3), "exit code 3: disk full"),
@@ -87,7 +87,7 @@ fn a_log_changes_nothing() {
 }
 
 #[test]
-fn a_start_settles_what_is_due_and_its_end_is_waited_for() {
+fn a_start_satisfies_the_deadline_and_requires_an_end() {
     let mut draft = cron("0 2 * * *", "UTC");
     draft.max_run = Some(hours(6));
     let mut world = World::begin(&draft, at("2026-11-25T02:00:00Z"));
@@ -116,7 +116,7 @@ fn a_start_settles_what_is_due_and_its_end_is_waited_for() {
 }
 
 #[test]
-fn a_start_without_a_limit_holds_nothing() {
+fn a_run_without_a_limit_does_not_suspend_the_deadline() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.says(Signal::Start);
     world.pass(hours(1) + secs(1));
@@ -124,7 +124,7 @@ fn a_start_without_a_limit_holds_nothing() {
 }
 
 #[test]
-fn a_run_that_takes_too_long_alarms_and_its_late_end_closes() {
+fn an_overrun_alerts_and_its_late_end_resolves_the_incident() {
     let mut world = limited();
     world.says(Signal::Start);
     world.pass(hours(2));
@@ -145,7 +145,7 @@ fn a_run_that_takes_too_long_alarms_and_its_late_end_closes() {
 }
 
 #[test]
-fn runs_with_ids_end_each_for_itself() {
+fn runs_with_ids_end_independently() {
     let mut world = limited();
     world.run_says(Signal::Start, Some("a"));
     world.pass(hours(1));
@@ -330,7 +330,7 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
 }
 
 #[test]
-fn a_run_that_began_beside_the_one_that_ends_an_incident_is_waited_for_and_tells_nothing() {
+fn a_run_covered_by_a_resolved_incident_stays_open_without_alerting() {
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(2));
     for is_well in [true, false] {
@@ -364,7 +364,7 @@ fn a_run_that_began_beside_the_one_that_ends_an_incident_is_waited_for_and_tells
 }
 
 #[test]
-fn a_limit_that_was_shortened_by_mistake_and_is_put_right_holds_as_before() {
+fn reverting_a_shortened_run_limit_restores_it() {
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(3));
     let mut world = World::begin(&draft, at(BEGIN));
@@ -381,7 +381,7 @@ fn a_limit_that_was_shortened_by_mistake_and_is_put_right_holds_as_before() {
 }
 
 #[test]
-fn a_run_that_began_before_a_failure_is_waited_for_as_ever() {
+fn a_run_that_began_before_a_failure_is_still_timed() {
     let mut world = limited();
     world.run_says(Signal::Start, Some("long"));
     world.pass(hours(1));
@@ -400,7 +400,7 @@ fn a_run_that_began_before_a_failure_is_waited_for_as_ever() {
 }
 
 #[test]
-fn a_run_without_a_limit_is_given_up_once_it_is_old_and_a_later_one_ended_well() {
+fn an_outdated_run_without_a_limit_is_abandoned_when_a_later_one_succeeds() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     let counted = |world: &World| {
         let view = world.state.view(world.now);
@@ -429,7 +429,7 @@ fn a_run_without_a_limit_is_given_up_once_it_is_old_and_a_later_one_ended_well()
 }
 
 #[test]
-fn whatever_gives_a_run_up_is_marked_at_its_start() {
+fn every_abandoned_run_is_marked_at_its_start() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     for n in 0..RUNS_MAX + 2 {
         world.run_says(Signal::Start, Some(&format!("r{n}")));
@@ -463,7 +463,7 @@ fn whatever_gives_a_run_up_is_marked_at_its_start() {
 }
 
 #[test]
-fn of_two_pings_read_at_once_the_older_opens_and_closes_nothing() {
+fn an_out_of_order_result_does_not_affect_incidents() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.pass(secs(10));
     world.success();
@@ -482,7 +482,7 @@ fn of_two_pings_read_at_once_the_older_opens_and_closes_nothing() {
 }
 
 #[test]
-fn a_start_that_overtakes_the_end_of_the_run_before_hides_nothing() {
+fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     let mut draft = every(hours(1));
     draft.max_run = Some(mins(10));
     let mut world = World::begin(&draft, at(BEGIN));
@@ -509,7 +509,7 @@ fn a_start_that_overtakes_the_end_of_the_run_before_hides_nothing() {
 }
 
 #[test]
-fn a_ping_of_its_deadlines_very_millisecond_is_in_time_however_late_it_comes_in() {
+fn a_ping_exactly_at_its_deadline_is_on_time_even_if_applied_late() {
     let mut world = World::begin(&every(mins(5)), at(BEGIN));
     world.success();
     world.now = at(BEGIN) + mins(5) + Duration::from_millis(40);
@@ -520,7 +520,7 @@ fn a_ping_of_its_deadlines_very_millisecond_is_in_time_however_late_it_comes_in(
 }
 
 #[test]
-fn a_cron_ping_that_is_early_settles_only_in_its_window() {
+fn an_early_cron_ping_counts_only_within_its_window() {
     let mut world = World::begin(&cron("0 2 * * *", "UTC"), at("2026-11-25T02:00:00Z"));
     world.success();
     let mut early = world.clone();

@@ -120,7 +120,7 @@ fn a_cron_job_that_only_ever_starts_is_missed_at_its_next_time() {
 }
 
 #[test]
-fn a_job_that_only_ever_starts_is_noticed_also_where_a_run_may_take_long() {
+fn a_job_that_only_starts_is_detected_despite_a_long_run_limit() {
     for rids in RIDS {
         let mut draft = every(mins(6));
         draft.max_run = Some(hours(2));
@@ -143,7 +143,7 @@ fn a_job_that_only_ever_starts_is_noticed_also_where_a_run_may_take_long() {
 const MILLI: Duration = Duration::from_millis(1);
 
 #[test]
-fn a_run_that_died_is_no_alarm_where_the_next_one_ends_in_time() {
+fn a_crashed_run_does_not_alert_if_the_next_ends_on_time() {
     for rids in RIDS {
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
         for run in 0..20 {
@@ -195,7 +195,7 @@ fn a_start_counts_for_a_run_whose_end_may_be_lost() {
 }
 
 #[test]
-fn after_a_close_by_hand_one_start_counts_and_the_next_does_not() {
+fn only_one_start_counts_after_a_manual_resolution() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     for run in 0..3 {
         world.begins(Rids::Unique, run);
@@ -216,7 +216,7 @@ fn after_a_close_by_hand_one_start_counts_and_the_next_does_not() {
 }
 
 #[test]
-fn a_success_that_a_start_overtook_counts_with_it() {
+fn a_success_and_a_start_both_count_if_they_arrive_out_of_order() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.begins(Rids::Unique, 1);
     world.pass(mins(55));
@@ -240,7 +240,7 @@ fn a_success_that_a_start_overtook_counts_with_it() {
 }
 
 #[test]
-fn an_edit_and_a_pause_count_anew() {
+fn an_edit_or_a_pause_restarts_the_deadline() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.begins(Rids::Unique, 1);
     world.pass(mins(30));
@@ -272,7 +272,7 @@ enum Event {
 
 proptest! {
     #[test]
-    fn never_is_a_job_that_only_starts_up_for_longer_than_two_allowances(
+    fn a_job_that_only_starts_is_up_for_at_most_twice_the_allowed_time(
         (kind, grace, max_run) in (0..3_u64, 0..30_u64, prop_oneof![Just(0), 1..300_u64]),
         rids in (0..3_usize).prop_map(|n| RIDS[n]),
         events in prop::collection::vec(
@@ -317,7 +317,7 @@ proptest! {
     }
 
     #[test]
-    fn never_is_a_job_alarmed_whose_runs_end_in_time_or_did_during_own_downtime(
+    fn runs_that_end_on_time_or_during_coordinator_downtime_never_alert(
         rids in (0..3_usize).prop_map(|n| RIDS[n]),
         runs in prop::collection::vec((0..=240_u64, 0..=200_u64), 2..30),
         downtimes in prop::collection::vec((1..2_000_u64, 1..40_u64), 0..8),

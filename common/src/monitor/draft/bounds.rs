@@ -73,7 +73,7 @@ pub(super) fn check_count(field: &str, count: Option<u32>, problems: &mut Proble
 }
 
 pub(super) fn check_size(spec: &MonitorSpec, problems: &mut Problems) {
-    let size = spec.meaning_bytes().len();
+    let size = spec.check_hash_input().len();
     if size > SPEC_MAX {
         let message = format!("the request and its assertions total {size} bytes");
         let remedy = format!("the limit is {SPEC_MAX} bytes; send less data");
@@ -81,7 +81,7 @@ pub(super) fn check_size(spec: &MonitorSpec, problems: &mut Problems) {
     }
 }
 
-pub(super) fn note_unknown(region: &Region, known: &Known<'_>, problems: &mut Problems) {
+pub(super) fn check_region_exists(region: &Region, known: &Known<'_>, problems: &mut Problems) {
     let Some(known) = known.regions else { return };
     if !known.contains(region) {
         let names: Vec<&str> = known.iter().map(Region::as_str).collect();
@@ -98,7 +98,7 @@ pub(super) fn note_unknown(region: &Region, known: &Known<'_>, problems: &mut Pr
     }
 }
 
-pub(super) fn names_of(channels: Option<&BTreeMap<Name, ChannelId>>) -> String {
+pub(super) fn available_channels_hint(channels: Option<&BTreeMap<Name, ChannelId>>) -> String {
     let names: Vec<&str> = channels
         .into_iter()
         .flatten()

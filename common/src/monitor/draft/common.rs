@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::bounds::{cut, names_of};
+use super::bounds::{available_channels_hint, cut};
 use super::{Known, LABELS_MAX};
 use crate::id::ChannelId;
 use crate::monitor::Severity;
@@ -99,7 +99,7 @@ pub(crate) fn notify(
             Some(id) => channels.push(id),
             None => {
                 let message = format!("channel `{}` does not exist", cut(text));
-                problems.add_dangling("notify", message, names_of(known.channels));
+                problems.add_dangling("notify", message, available_channels_hint(known.channels));
             }
         }
     }

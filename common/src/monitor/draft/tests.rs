@@ -95,7 +95,7 @@ fn the_timeout_follows_a_short_interval() {
 }
 
 #[test]
-fn everything_wrong_is_said_at_once_by_the_names_that_users_write() {
+fn all_problems_are_reported_with_user_facing_field_names() {
     let wrong = MonitorDraft {
         name: Some("-api-".into()),
         every: Some(Duration::from_millis(10)),
@@ -186,7 +186,7 @@ fn unknown_regions_and_channels_are_dangling_and_malformed_ones_are_not() {
 }
 
 #[test]
-fn channels_are_named_or_given_by_id() {
+fn channels_are_resolved_by_name_or_id() {
     let id = ChannelId::from_bytes([7; 16]);
     let both = MonitorDraft {
         notify: texts(&["ops", &id.to_string()]),
@@ -196,7 +196,7 @@ fn channels_are_named_or_given_by_id() {
 }
 
 #[test]
-fn a_timeout_longer_than_the_interval_is_refused() {
+fn a_timeout_longer_than_the_interval_is_rejected() {
     let slow = MonitorDraft {
         timeout: Some(Duration::from_secs(31)),
         ..draft()
@@ -209,7 +209,7 @@ fn a_timeout_longer_than_the_interval_is_refused() {
 }
 
 #[test]
-fn a_quorum_that_can_never_be_met_is_refused() {
+fn an_unreachable_quorum_is_rejected() {
     let four = MonitorDraft {
         quorum: Some("4".into()),
         ..draft()
@@ -239,7 +239,7 @@ fn a_specification_fits_into_one_stored_value() {
 }
 
 #[test]
-fn without_a_region_the_remedy_is_the_command_that_makes_one() {
+fn without_regions_the_remedy_shows_how_to_create_one() {
     let known = Known {
         regions: Some(&[]),
         ..Known::default()

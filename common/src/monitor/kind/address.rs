@@ -130,28 +130,31 @@ impl HostName {
 
     /// Validates a draft field that must contain only a host.
     pub(super) fn check(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<Self> {
-        let host = Self::alone(field, input.unwrap_or_default());
-        host.map_err(|error| error.note(field, problems)).ok()
+        let host = Self::parse_host_only(field, input.unwrap_or_default());
+        host.map_err(|error| error.add_to(field, problems)).ok()
     }
 
-    fn alone(field: &str, input: &str) -> Result<Self, Refused> {
+    fn parse_host_only(field: &str, input: &str) -> Result<Self, AddressError> {
         let remedy = "use a name such as example.com";
-        let Pasted {
-            shown, place, path, ..
-        } = Pasted::read(input, field, remedy)?;
+        let AddressParts {
+            shown,
+            authority: place,
+            path,
+            ..
+        } = AddressParts::read(input, field, remedy)?;
         let (host, port) = split(place);
         let host = Self::parse(&host, &shown, remedy)?;
         if port.is_some() || !matches!(path, "" | "/") {
             let message = format!("`{shown}` contains more than a {field}");
-            return Err(Refused::new(message, format!("use {host}")));
+            return Err(AddressError::new(message, format!("use {host}")));
         }
         Ok(host)
     }
 
-    fn parse(host: &str, shown: &str, remedy: &str) -> Result<Self, Refused> {
+    fn parse(host: &str, shown: &str, remedy: &str) -> Result<Self, AddressError> {
         let no_host = |why: &dyn fmt::Display| {
             let message = format!("`{}` has no valid host: {why}", cut(shown));
-            Refused::new(message, remedy)
+            AddressError::new(message, remedy)
         };
         let host = Host::parse(host).map_err(|error| no_host(&error))?;
         if let Host::Domain(name) = &host {
@@ -214,7 +217,7 @@ impl HostPort {
     /// Parses a host and port in any supported form. Problems are added under `field`.
     pub fn read(field: &str, input: &str, problems: &mut Problems) -> Option<Self> {
         Self::parse(input, AddressUse::tcp(true))
-            .map_err(|error| error.note(field, problems))
+            .map_err(|error| error.add_to(field, problems))
             .ok()
     }
 
@@ -225,9 +228,7 @@ impl HostPort {
             let port = read_port(&port.to_string(), true)?;
             Ok(Self { name, port })
         });
-        address
-            .map_err(|error| error.note(field, problems))
-            .ok()
+        address.map_err(|error| error.add_to(field, problems)).ok()
     }
 
     /// Validates a draft's `address`. `policy` is `None` if the check does not connect to the host.
@@ -246,21 +247,21 @@ impl HostPort {
                 Some(address)
             }
             Err(error) => {
-                error.note(FIELD, problems);
+                error.add_to(FIELD, problems);
                 None
             }
         }
     }
 
-    fn parse(input: &str, usage: AddressUse) -> Result<Self, Refused> {
+    fn parse(input: &str, usage: AddressUse) -> Result<Self, AddressError> {
         let remedy = "specify a host and port, such as db.internal:5432";
-        let Pasted {
+        let AddressParts {
             text,
             shown,
             scheme,
-            place,
+            authority: place,
             path,
-        } = Pasted::read(input, "address", remedy)?;
+        } = AddressParts::read(input, "address", remedy)?;
         let known = PORTS.iter().find(|(known, _)| *known == scheme);
         let known = known.map(|(_, port)| *port);
         let (host, port) = split(place);
@@ -271,11 +272,11 @@ impl HostPort {
         };
         if host.is_empty() {
             let message = format!("`{shown}` has no host before the port");
-            return Err(Refused::new(message, remedy));
+            return Err(AddressError::new(message, remedy));
         }
         if host.parse::<Ipv6Addr>().is_ok() {
             let message = "an IPv6 address with a port must be in brackets";
-            return Err(Refused::new(message, format!("use [{host}]:{port}")));
+            return Err(AddressError::new(message, format!("use [{host}]:{port}")));
         }
         let name = HostName::parse(&host, &shown, remedy)?;
         let address = Self { name, port };
@@ -286,13 +287,13 @@ impl HostPort {
                 "use {address}; to check a path use --http, and to select a gRPC service use \
                  --service"
             );
-            return Err(Refused::new(message, remedy));
+            return Err(AddressError::new(message, remedy));
         }
         // The scheme is discarded, so it must not imply a different check from the one that runs.
         let implies_udp = UDP_SCHEMES.contains(&scheme.as_str());
         if usage.over_udp && !implies_udp && !scheme.is_empty() {
             let message = format!("`{shown}` is not a UDP address");
-            return Err(Refused::new(
+            return Err(AddressError::new(
                 message,
                 format!("use {address} to check the UDP port"),
             ));
@@ -303,7 +304,7 @@ impl HostPort {
                 "use {address} to check the TCP port, --udp to send a datagram, or --dns to query \
                  a DNS server"
             );
-            return Err(Refused::new(message, remedy));
+            return Err(AddressError::new(message, remedy));
         }
         if !usage.over_tls && TLS_SCHEMES.contains(&scheme.as_str()) {
             let message = format!("`{scheme}://` implies TLS, but this check does not use TLS");
@@ -312,14 +313,14 @@ impl HostPort {
                 _ => "",
             };
             let remedy = format!("{login}add --over-tls, or use {address} to check without TLS");
-            return Err(Refused::new(message, remedy));
+            return Err(AddressError::new(message, remedy));
         }
         Ok(address)
     }
 }
 
 /// The components of an unvalidated address.
-struct Pasted<'a> {
+struct AddressParts<'a> {
     /// The input without surrounding copy-and-paste artifacts.
     text: &'a str,
     /// The redacted input, for errors.
@@ -327,24 +328,24 @@ struct Pasted<'a> {
     /// Lowercase. Empty if absent.
     scheme: String,
     /// Host and port.
-    place: &'a str,
+    authority: &'a str,
     path: &'a str,
 }
 
-impl<'a> Pasted<'a> {
+impl<'a> AddressParts<'a> {
     /// Splits the input. `what` is its name in errors.
-    fn read(input: &'a str, what: &str, remedy: &str) -> Result<Self, Refused> {
+    fn read(input: &'a str, what: &str, remedy: &str) -> Result<Self, AddressError> {
         let text = input.trim_matches(|c| is_pasted(c) || matches!(c, '<' | '>'));
         if text.is_empty() {
-            return Err(Refused::new(format!("the {what} is missing"), remedy));
+            return Err(AddressError::new(format!("the {what} is missing"), remedy));
         }
         if text.len() > ADDRESS_MAX {
             let message = format!("the {what} is too long ({} bytes)", text.len());
-            return Err(Refused::new(message, remedy));
+            return Err(AddressError::new(message, remedy));
         }
         if let Some((at, unseen)) = Lookalike::first_unseen(text) {
             let message = format!("the {what} contains {unseen} at position {}", at + 1);
-            return Err(Refused::new(message, unseen.remedy()));
+            return Err(AddressError::new(message, unseen.remedy()));
         }
         let (scheme, rest) = match text.split_once("://") {
             Some((scheme, rest)) => (scheme.trim().to_ascii_lowercase(), rest),
@@ -355,7 +356,7 @@ impl<'a> Pasted<'a> {
             text,
             shown: redact::url_like(text),
             scheme,
-            place: place.rsplit_once('@').map_or(place, |(_, place)| place),
+            authority: place.rsplit_once('@').map_or(place, |(_, place)| place),
             path,
         })
     }
@@ -383,18 +384,18 @@ fn split(authority: &str) -> (String, Option<String>) {
     }
 }
 
-fn read_port(text: &str, may_be_shown: bool) -> Result<u16, Refused> {
+fn read_port(text: &str, may_be_shown: bool) -> Result<u16, AddressError> {
     text.parse().ok().filter(|port| *port != 0).ok_or_else(|| {
         let message = match text {
             "" => "the port is missing after `:`".to_owned(),
             text if may_be_shown => format!("`{}` is not a valid port", cut(text)),
             _ => "the text after `:` is not a valid port".to_owned(),
         };
-        Refused::new(message, "use a number from 1 to 65535")
+        AddressError::new(message, "use a number from 1 to 65535")
     })
 }
 
-fn no_port(shown: &str, host: &str, usual_port: u16) -> Refused {
+fn no_port(shown: &str, host: &str, usual_port: u16) -> AddressError {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     // `::1:6379` is a valid IPv6 address, but the last part is probably meant as a port.
     let meant = bare.rsplit_once(':').filter(|(ip, port)| {
@@ -404,7 +405,7 @@ fn no_port(shown: &str, host: &str, usual_port: u16) -> Refused {
         Some((ip, port)) => format!("use [{ip}]:{port} or {host}:PORT"),
         None => format!("use {host}:PORT, such as {host}:{usual_port}"),
     };
-    Refused::new(format!("`{shown}` has no port"), cut(&remedy))
+    AddressError::new(format!("`{shown}` has no port"), cut(&remedy))
 }
 
 impl fmt::Display for HostPort {
@@ -414,12 +415,12 @@ impl fmt::Display for HostPort {
 }
 
 #[derive(Debug)]
-struct Refused {
+struct AddressError {
     message: String,
     remedy: String,
 }
 
-impl Refused {
+impl AddressError {
     fn new(message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self {
             message: message.into(),
@@ -427,7 +428,7 @@ impl Refused {
         }
     }
 
-    fn note(self, field: &str, problems: &mut Problems) {
+    fn add_to(self, field: &str, problems: &mut Problems) {
         problems.add(field, self.message, self.remedy);
     }
 }
@@ -438,12 +439,13 @@ mod tests {
 
     #[track_caller]
     fn refused(text: &str) -> String {
-        let Refused { message, remedy } = HostPort::parse(text, AddressUse::tcp(true)).unwrap_err();
+        let AddressError { message, remedy } =
+            HostPort::parse(text, AddressUse::tcp(true)).unwrap_err();
         format!("{message}; {remedy}")
     }
 
     #[test]
-    fn addresses_are_understood_as_people_write_and_paste_them() {
+    fn typed_and_pasted_address_forms_are_parsed() {
         for (input, understood) in [
             ("db.internal:5432", "db.internal:5432"),
             ("  db.internal : 5432\n", "db.internal:5432"),
@@ -472,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_says_what_is_missing_and_what_to_write() {
+    fn errors_name_the_problem_and_the_fix() {
         for (input, said) in [
             ("", "the address is missing; specify a host"),
             ("db", "`db` has no port; use db:PORT"),
@@ -507,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn no_message_repeats_a_password() {
+    fn errors_never_contain_a_password() {
         for input in [
             "app://me:hunter2@db/shop",
             "https://me:hunter2@db/shop",

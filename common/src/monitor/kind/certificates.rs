@@ -47,7 +47,7 @@ pub struct ClientCertificate {
 
 impl OwnCertificatesDraft {
     /// Each field name, and whether the field is set.
-    pub(super) fn given(&self) -> [(&'static str, bool); 3] {
+    pub(super) fn field_presence(&self) -> [(&'static str, bool); 3] {
         let is_given = |text: Option<&str>| text.is_some_and(|text| !text.trim().is_empty());
         let key = self.key.as_ref().map(Secret::expose);
         [
@@ -61,7 +61,7 @@ impl OwnCertificatesDraft {
     pub(super) fn check(&self, problems: &mut Problems) -> OwnCertificates {
         let authorities = certificates("tls_ca", self.authorities.as_deref(), problems);
         let certificate = certificates("client_cert", self.certificate.as_deref(), problems);
-        let [_, (_, has_certificate), (_, has_key)] = self.given();
+        let [_, (_, has_certificate), (_, has_key)] = self.field_presence();
         match (has_certificate, has_key) {
             (true, false) => {
                 let message = "a client certificate requires a private key";
@@ -137,9 +137,9 @@ fn certificates(field: &str, input: Option<&str>, problems: &mut Problems) -> Op
         problems.add(field, message, remedy);
         return None;
     }
-    let pem: String = found.into_iter().map(written).collect();
+    let pem: String = found.into_iter().map(to_pem).collect();
     // Rewrapping can add lines, and the result must pass validation again in agents and stores.
-    is_within_bound(field, &pem, problems).then_some(pem)
+    check_pem_size(field, &pem, problems).then_some(pem)
 }
 
 /// Extracts the private key from PEM data. Errors never quote the input.
@@ -161,12 +161,12 @@ fn private_key(field: &str, input: &str, problems: &mut Problems) -> Option<Secr
         };
         problems.add(field, message, remedy);
     }
-    let pem = written(key?);
-    is_within_bound(field, &pem, problems).then(|| Secret::new(pem))
+    let pem = to_pem(key?);
+    check_pem_size(field, &pem, problems).then(|| Secret::new(pem))
 }
 
 /// Whether the PEM data is within the size limit. Adds a problem if not.
-fn is_within_bound(field: &str, pem: &str, problems: &mut Problems) -> bool {
+fn check_pem_size(field: &str, pem: &str, problems: &mut Problems) -> bool {
     let is_within = pem.len() <= PEM_MAX;
     if !is_within {
         let message = format!("the PEM data is too large ({} bytes)", pem.len());
@@ -181,7 +181,7 @@ type Section = (SectionKind, Vec<u8>);
 
 /// Parses all PEM sections. Returns `None` for empty input, or after adding a problem.
 fn sections(field: &str, input: &str, problems: &mut Problems) -> Option<Vec<Section>> {
-    if input.trim().is_empty() || !is_within_bound(field, input, problems) {
+    if input.trim().is_empty() || !check_pem_size(field, input, problems) {
         return None;
     }
     // Lines copied from an indented file or an email have surrounding whitespace.
@@ -196,7 +196,7 @@ fn sections(field: &str, input: &str, problems: &mut Problems) -> Option<Vec<Sec
     read.ok()
 }
 
-fn written((kind, der): &Section) -> String {
+fn to_pem((kind, der): &Section) -> String {
     const WIDTH: usize = 64;
     let label = label(*kind);
     let text = STANDARD.encode(der);
@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     fn pem(kind: SectionKind, der: &[u8]) -> String {
-        written(&(kind, der.to_vec()))
+        to_pem(&(kind, der.to_vec()))
     }
 
     fn checked(draft: &OwnCertificatesDraft) -> Result<OwnCertificates, Vec<(String, String)>> {
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_with_both_shows_no_key_among_its_certificates() {
+    fn the_key_of_a_combined_pem_file_is_removed_from_the_certificates() {
         let (one, two) = (
             pem(SectionKind::Certificate, b"one"),
             pem(SectionKind::Certificate, &[7; 90]),
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_for_each_file_and_shows_nothing_of_a_key() {
+    fn errors_are_reported_per_file_without_key_material() {
         let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nc2VjcmV0\n-----END ENCRYPTED PRIVATE KEY-----\n";
         let wrong = checked(&OwnCertificatesDraft {
             authorities: Some(pem(SectionKind::PrivateKey, b"secret")),
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn certificate_and_key_need_each_other_and_have_a_bound() {
+    fn certificate_and_key_require_each_other_and_have_a_size_limit() {
         let certificate = Some(pem(SectionKind::Certificate, b"one"));
         let alone = OwnCertificatesDraft {
             certificate: certificate.clone(),
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_left_alone_names_the_flag_that_removes_it() {
+    fn the_error_for_an_orphaned_key_names_the_flag_that_removes_it() {
         let draft = OwnCertificatesDraft {
             key: Some(pem(SectionKind::PrivateKey, b"one").into()),
             ..Default::default()

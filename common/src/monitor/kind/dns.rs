@@ -84,7 +84,7 @@ impl DnsSpec {
     /// Evaluates a response and its latency.
     #[must_use]
     pub fn judge(&self, response: &Answered, latency: Duration) -> Verdict {
-        let Err(outcome) = self.demands(response) else {
+        let Err(outcome) = self.check_assertions(response) else {
             return assertion::judge_latency(&self.options, latency);
         };
         let line = |answer: &Answer| {
@@ -110,7 +110,7 @@ impl DnsSpec {
     }
 
     /// Returns the outcome of the first failed assertion.
-    fn demands(&self, response: &Answered) -> Result<(), Outcome> {
+    fn check_assertions(&self, response: &Answered) -> Result<(), Outcome> {
         let Self { name, record, .. } = self;
         let down = |code, text: String| Err(Outcome::Down(Reason::new(code, text)));
         let records = &response.records;
@@ -276,14 +276,14 @@ impl Rcode {
     pub const REFUSED: Self = Self(5);
 
     /// The names of the codes that a check can expect, indexed by number (RFC 1035, section 4.1.1).
-    const WORDS: [&str; 6] = [
+    const NAMES: [&str; 6] = [
         "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED",
     ];
 }
 
 impl fmt::Display for Rcode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match Self::WORDS.get(usize::from(self.0)) {
+        match Self::NAMES.get(usize::from(self.0)) {
             Some(word) => f.pad(word),
             None => write!(f, "RCODE {}", self.0),
         }
@@ -294,7 +294,7 @@ impl FromStr for Rcode {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         let is_match = |code: &Self| code.to_string().eq_ignore_ascii_case(text.trim());
-        let mut known = (0..).take(Self::WORDS.len()).map(Self);
+        let mut known = (0..).take(Self::NAMES.len()).map(Self);
         known.find(is_match).ok_or_else(|| InvalidWord {
             value: text.chars().take(40).collect(),
             allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP or REFUSED",

@@ -196,7 +196,7 @@ impl DomainDraft {
         let thresholds = self.expiry_warn.as_deref();
         let expiry_warn = ExpiryWarnings::check("expiry_warn", thresholds, &mut problems);
         let min_validity = MinValidity::check("min_validity", self.min_validity, &mut problems);
-        let rdap_url = options::named(self.rdap_url.as_deref());
+        let rdap_url = options::non_empty(self.rdap_url.as_deref());
         let rdap_url =
             rdap_url.and_then(|url| check_rdap_url(url, &name, addresses, &mut problems));
         let options = self.check_options(&mut problems);

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backslash_stands_for_what_cannot_be_typed() {
+    fn escape_sequences_are_decoded() {
         for (written, bytes) in [
             (r"PING\r\n", &b"PING\r\n"[..]),
             ("PING\r\n", b"PING\r\n"),
@@ -176,7 +176,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn all_bytes_can_be_written(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
+        fn all_bytes_round_trip(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
             let written = Escaped::of(&bytes).to_string();
             prop_assert!(!written.contains(char::is_control));
             prop_assert_eq!(written.parse::<Escaped>().unwrap(), Escaped(bytes));

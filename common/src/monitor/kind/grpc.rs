@@ -2,7 +2,7 @@
 //! whether a server or one of its services is SERVING.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::http::{Header, parts};
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
@@ -68,7 +68,7 @@ impl GrpcDraft {
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<GrpcSpec, Problems> {
         let mut problems = Problems::none();
         let over_tls = self.over_tls.unwrap_or_default();
-        let address = address_of(
+        let address = check_address(
             self.address.as_deref(),
             AddressUse::tcp(over_tls),
             &self.options,
@@ -193,7 +193,7 @@ mod tests {
     use crate::monitor::Check;
 
     #[test]
-    fn a_service_is_named_as_its_server_registers_it() {
+    fn service_names_are_validated() {
         let draft = |service: &str| GrpcDraft {
             address: Some("shop.example:50051".to_owned()),
             service: Some(service.to_owned()),

@@ -349,7 +349,7 @@ impl fmt::Debug for HttpSpec {
 pub struct Method(String);
 
 impl Method {
-    const LONGEST: usize = 20;
+    const LENGTH_MAX: usize = 20;
 
     pub(super) fn post() -> Self {
         Self("POST".to_owned())
@@ -377,7 +377,7 @@ impl FromStr for Method {
     type Err = InvalidWord;
     fn from_str(text: &str) -> Result<Self, InvalidWord> {
         let word = text.trim().to_ascii_uppercase();
-        let letters = (1..=Self::LONGEST).contains(&word.len())
+        let letters = (1..=Self::LENGTH_MAX).contains(&word.len())
             && word.bytes().all(|b| b.is_ascii_uppercase());
         if letters && word != "CONNECT" {
             Ok(Self(word))

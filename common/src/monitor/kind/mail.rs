@@ -1,7 +1,7 @@
 //! The settings of SMTP, IMAP and POP3 checks.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
@@ -115,7 +115,7 @@ impl MailDraft {
         };
         let usage = AddressUse::tcp(over_tls).usual_port(self.protocol.usual_port(tls));
         let address = self.address.as_deref();
-        let address = address_of(address, usage, &self.options, policy, &mut problems);
+        let address = check_address(address, usage, &self.options, policy, &mut problems);
         if starttls && over_tls {
             let remedy = format!(
                 "use --over-tls for port {}, and --starttls for other ports; in an edit, set the \

@@ -94,7 +94,7 @@ impl MqttDraft {
             &SYNTAX,
             self.url.as_deref(),
             self.password.as_ref(),
-            policy.filter(|_| !self.options.names_backend()),
+            policy.filter(|_| !self.options.has_connect_to()),
             &mut problems,
         );
         let subscription = self.check_subscription(&mut problems);

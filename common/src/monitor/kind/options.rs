@@ -147,11 +147,11 @@ impl OptionsDraft {
         };
         let tls_options = [
             ("insecure", self.insecure == Some(true)),
-            ("connect_to", self.names_backend()),
-            ("cert_warn", self.warns()),
+            ("connect_to", self.has_connect_to()),
+            ("cert_warn", self.has_cert_warn()),
             ("cert_min_validity", cert_min_validity.is_some()),
         ];
-        let tls_options = tls_options.into_iter().chain(self.own.given());
+        let tls_options = tls_options.into_iter().chain(self.own.field_presence());
         for (field, _) in tls_options.filter(|(_, is_set)| *is_set) {
             let remedy = match enable_tls {
                 Some(enable_tls) => format!(
@@ -173,26 +173,26 @@ impl OptionsDraft {
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) {
-        if let Some(policy) = policy.filter(|_| !self.names_backend()) {
+        if let Some(policy) = policy.filter(|_| !self.has_connect_to()) {
             check_host(field, &server.host(), policy, problems);
         }
     }
 
     /// Rejects `resolver`, for a check type that does not connect to its target's hostname.
     pub(super) fn reject_resolver(&self, remedy: &str, problems: &mut Problems) {
-        if named(self.resolver.as_deref()).is_some() {
+        if non_empty(self.resolver.as_deref()).is_some() {
             problems.add("resolver", "this check type has no resolver option", remedy);
         }
     }
 
     /// Whether `cert_warn` has thresholds. A single zero only clears the stored ones.
-    fn warns(&self) -> bool {
+    fn has_cert_warn(&self) -> bool {
         let thresholds = self.cert_warn.as_deref();
         thresholds.is_some_and(|thresholds| thresholds != [Duration::ZERO])
     }
 
-    pub(super) fn names_backend(&self) -> bool {
-        named(self.connect_to.as_deref()).is_some()
+    pub(super) fn has_connect_to(&self) -> bool {
+        non_empty(self.connect_to.as_deref()).is_some()
     }
 }
 
@@ -375,7 +375,10 @@ pub(super) fn thresholds(degraded: Option<DegradedLatency>) -> String {
 
 /// The effective expiry warnings of a TLS check. With `insecure`, only non-default thresholds
 /// apply.
-pub(super) fn expiry_warnings(configured: &ExpiryWarnings, insecure: bool) -> Option<&ExpiryWarnings> {
+pub(super) fn expiry_warnings(
+    configured: &ExpiryWarnings,
+    insecure: bool,
+) -> Option<&ExpiryWarnings> {
     (!insecure || *configured != ExpiryWarnings::default()).then_some(configured)
 }
 
@@ -385,7 +388,7 @@ pub(super) fn warnings(configured: &ExpiryWarnings) -> String {
 }
 
 /// Trims an optional value, and treats an empty string as absent.
-pub(super) fn named(value: Option<&str>) -> Option<&str> {
+pub(super) fn non_empty(value: Option<&str>) -> Option<&str> {
     value.map(str::trim).filter(|text| !text.is_empty())
 }
 
@@ -409,7 +412,7 @@ pub(super) fn server(
     policy: Option<&AddressPolicy>,
     problems: &mut Problems,
 ) -> Option<ConnectTo> {
-    let text = named(input)?;
+    let text = non_empty(input)?;
     let Ok(backend) = text.parse::<ConnectTo>() else {
         let message = format!("`{}` is not a valid server address", cut(text));
         problems.add(field, message, remedy);

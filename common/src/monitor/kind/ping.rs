@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_understood_as_people_write_and_paste_it() {
+    fn typed_and_pasted_hosts_are_parsed() {
         for (given, target) in [
             ("example.com", "example.com"),
             (" Example.COM\n", "example.com"),
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_wrong_is_said_at_once() {
+    fn all_problems_are_reported_together() {
         let draft = PingDraft {
             packets: Some(0),
             max_loss: Some("half".to_owned()),
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_percentage_is_understood_as_people_write_it() {
+    fn common_percentage_formats_are_parsed() {
         for (text, percent) in [
             ("50%", 50),
             (" 50 % ", 50),
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn the_mean_round_trip_is_what_may_be_slow() {
+    fn latency_limits_apply_to_the_mean_round_trip_time() {
         let mut draft = to("example.com");
         draft.options.max_latency = Some(Duration::from_millis(30));
         let judge = |trips: &[u64]| spec(draft.clone()).judge(&millis(trips)).outcome;

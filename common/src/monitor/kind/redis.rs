@@ -72,7 +72,7 @@ impl RedisDraft {
             &SYNTAX,
             self.url.as_deref(),
             self.password.as_ref(),
-            policy.filter(|_| !self.options.names_backend()),
+            policy.filter(|_| !self.options.has_connect_to()),
             &mut problems,
         );
         let database = match url.as_ref().map_or("", |url| url.path.as_str()) {

@@ -33,7 +33,7 @@ impl CustomResolver {
         policy: Option<&AddressPolicy>,
         problems: &mut Problems,
     ) -> Option<Self> {
-        let text = options::named(input)?;
+        let text = options::non_empty(input)?;
         let (scheme, server) = text.split_once("://").unwrap_or(("udp", text));
         let server = server.trim_end_matches('/').trim();
         // A URL that was entered by mistake can contain a password.

@@ -125,7 +125,7 @@ impl SqlDraft {
             self.syntax(),
             self.url.as_deref(),
             self.password.as_ref(),
-            policy.filter(|_| !self.options.names_backend()),
+            policy.filter(|_| !self.options.has_connect_to()),
             &mut accept,
             &mut problems,
         );

@@ -1,7 +1,7 @@
 //! The settings of SSH checks.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::escaped::{Escaped, check_expect};
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
@@ -51,7 +51,7 @@ impl SshDraft {
             self.address.as_deref(),
             AddressUse::tcp(false).usual_port(22),
         );
-        let address = address_of(address, usage, &self.options, policy, &mut problems);
+        let address = check_address(address, usage, &self.options, policy, &mut problems);
         let expect = check_expect(self.expect.as_deref(), &mut problems);
         let options = self.options.check(SpeaksTls::Never, policy, &mut problems);
         let Some(address) = address else {

@@ -1,7 +1,7 @@
 //! The settings of TCP checks: a connection, optionally with a request and an expected response.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::escaped::{Escaped, check_expect, check_send};
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
@@ -56,7 +56,7 @@ impl TcpDraft {
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<TcpSpec, Problems> {
         let mut problems = Problems::none();
         let over_tls = self.over_tls.unwrap_or_default();
-        let address = address_of(
+        let address = check_address(
             self.address.as_deref(),
             AddressUse::tcp(over_tls),
             &self.options,
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_wrong_is_said_at_once() {
+    fn all_problems_are_reported_together() {
         let wrong = TcpDraft {
             send: Some(r"a\q".to_owned()),
             expect: Some(r"\x".to_owned()),
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn options_of_tls_need_tls() {
+    fn tls_options_require_tls() {
         let insecure = TcpDraft {
             options: OptionsDraft {
                 insecure: Some(true),
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_denied_address_is_refused_unless_another_one_is_connected_to() {
+    fn a_denied_address_is_rejected_unless_connect_to_overrides_it() {
         let policy = AddressPolicy::default();
         for denied in ["localhost:5432", "10.0.0.1:22", "[::1]:22"] {
             let said = draft(denied).check(Some(&policy)).unwrap_err().to_string();
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scheme_of_tls_needs_tls() {
+    fn a_tls_scheme_requires_tls() {
         for given in ["tls://cache:6379", "REDISS://:hunter2@cache/0"] {
             let said = draft(given).check(None).unwrap_err().to_string();
             let remedy = "add --over-tls, or use cache:6379 to check without TLS";

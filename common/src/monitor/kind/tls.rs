@@ -2,7 +2,7 @@
 //! hostname.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
@@ -42,7 +42,7 @@ impl TlsDraft {
     /// Every field below `tls` that is malformed, out of range, or a denied address.
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<TlsSpec, Problems> {
         let mut problems = Problems::none();
-        let address = address_of(
+        let address = check_address(
             self.address.as_deref(),
             AddressUse::tcp(true),
             &self.options,

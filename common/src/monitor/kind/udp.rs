@@ -1,7 +1,7 @@
 //! The settings of UDP checks.
 
 use super::address::{AddressUse, HostPort};
-use super::address_of;
+use super::check_address;
 use super::escaped::{Escaped, check_expect, check_send};
 use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
@@ -52,7 +52,7 @@ impl UdpDraft {
     pub fn check(&self, policy: Option<&AddressPolicy>) -> Result<UdpSpec, Problems> {
         let mut problems = Problems::none();
         let (address, usage) = (self.address.as_deref(), AddressUse::UDP);
-        let address = address_of(address, usage, &self.options, policy, &mut problems);
+        let address = check_address(address, usage, &self.options, policy, &mut problems);
         let send = check_send(self.send.as_deref(), &mut problems);
         if self.send.as_deref().is_none_or(str::is_empty) {
             let remedy = r"specify a request that the server replies to, such as --send 'status\n'";

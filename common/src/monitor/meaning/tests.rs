@@ -53,7 +53,7 @@ fn full() -> HttpDraft {
 
 /// These numbers are in stores and on the wire: a change of them voids every vote at an upgrade.
 #[test]
-fn meanings_never_change_between_versions() {
+fn check_hashes_never_change_between_versions() {
     let plain = spec(&draft(HttpDraft::default()));
     let full = spec(&draft(full()));
     assert_eq!(plain.meaning(), Meaning(PLAIN));
@@ -106,7 +106,7 @@ fn hashes_of_mail_and_port_checks_never_change() {
 }
 
 #[test]
-fn meanings_of_younger_kinds_never_change_either() {
+fn hashes_of_newer_check_types_never_change() {
     let address = || Some("db.example:5432".to_owned());
     let options = OptionsDraft {
         ip: Some("4".into()),
@@ -192,7 +192,7 @@ fn database_checks_have_stable_hashes_and_need_an_agent_that_supports_them() {
 }
 
 #[test]
-fn what_people_call_a_monitor_and_who_looks_how_often_is_not_its_meaning() {
+fn name_regions_and_interval_do_not_affect_the_hash() {
     let before = spec(&draft(HttpDraft::default()));
     let after = spec(&MonitorDraft {
         name: Some("other".into()),
@@ -208,7 +208,7 @@ fn what_people_call_a_monitor_and_who_looks_how_often_is_not_its_meaning() {
 }
 
 #[test]
-fn every_part_of_the_request_and_of_the_demands_is_part_of_the_meaning() {
+fn every_request_setting_and_assertion_affects_the_hash() {
     let base = spec(&draft(full())).meaning();
     let texts = |text: &str| Some(vec![text.to_owned()]);
     let changed = [
@@ -299,7 +299,7 @@ fn every_part_of_the_request_and_of_the_demands_is_part_of_the_meaning() {
 }
 
 #[test]
-fn each_newer_option_changes_the_meaning_and_needs_its_capability() {
+fn each_newer_option_changes_the_hash_and_needs_its_capability() {
     let http = |change: fn(&mut HttpDraft)| {
         let mut http = full();
         change(&mut http);
@@ -390,7 +390,7 @@ fn each_newer_option_changes_the_meaning_and_needs_its_capability() {
 }
 
 #[test]
-fn texts_do_not_run_into_each_other() {
+fn string_boundaries_affect_the_hash() {
     let with = |texts: &[&str]| {
         let contains = Some(texts.iter().map(ToString::to_string).collect());
         spec(&draft(HttpDraft {
@@ -431,7 +431,7 @@ fn the_hash_of_a_domain_check_is_stable_and_excludes_its_thresholds() {
 }
 
 #[test]
-fn meanings_of_websocket_and_mqtt_checks_never_change() {
+fn hashes_of_websocket_and_mqtt_checks_never_change() {
     use crate::monitor::oauth::{ClientAuth, OAuthDraft};
     use crate::monitor::{MqttDraft, WsDraft};
     let ws = KindDraft::from(WsDraft {
@@ -465,7 +465,7 @@ fn meanings_of_websocket_and_mqtt_checks_never_change() {
 }
 
 #[test]
-fn meanings_of_pings_and_questions_never_change_either() {
+fn hashes_of_ping_and_dns_checks_never_change() {
     let options = || OptionsDraft {
         max_latency: Some(Duration::from_secs(2)),
         ..OptionsDraft::default()

@@ -52,7 +52,7 @@ fn labels_are_the_same_however_their_accents_were_typed() {
 }
 
 #[test]
-fn what_nobody_sees_is_refused_by_its_name() {
+fn invisible_characters_are_rejected_and_identified() {
     for (text, said) in [
         (
             "pay\u{200b}ments",
@@ -107,7 +107,7 @@ fn what_nobody_sees_is_refused_by_its_name() {
 }
 
 #[test]
-fn joiners_are_taken_where_they_change_how_letters_are_written() {
+fn joiners_are_accepted_where_they_affect_rendering() {
     for good in [
         "می\u{200c}خواهم",
         "श्री\u{94d}\u{200d}ल",
@@ -131,7 +131,7 @@ fn joiners_are_taken_where_they_change_how_letters_are_written() {
 }
 
 #[test]
-fn marks_stand_on_letters_and_do_not_pile_up() {
+fn combining_marks_must_follow_a_letter_and_are_limited() {
     let piled = |marks: usize| format!("x{}y", "\u{32d}".repeat(marks));
     assert!(Name::parse(&piled(MARKS_MAX)).is_ok());
     for bad in [
@@ -154,7 +154,7 @@ fn text() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn a_name_that_is_read_again_stays_the_same(text in text()) {
+    fn parsing_a_name_is_idempotent(text in text()) {
         if let Ok(name) = Name::parse(&text) {
             prop_assert_eq!(Name::parse(name.as_str()), Ok(name.clone()));
             prop_assert_eq!(composed(name.as_str()), name.as_str());
@@ -162,13 +162,13 @@ proptest! {
     }
 
     #[test]
-    fn texts_with_one_composed_form_are_one_name(text in text()) {
+    fn names_with_the_same_nfc_form_are_equal(text in text()) {
         let apart = icu_normalizer::DecomposingNormalizerBorrowed::new_nfd().normalize(&text);
         prop_assert_eq!(Name::parse(&apart), Name::parse(&text));
     }
 
     #[test]
-    fn what_names_were_made_of_before_is_a_name_as_it_stands(
+    fn previously_valid_names_are_accepted_unchanged(
         text in "[A-Za-z0-9]([A-Za-z0-9 ._-]{0,98}[A-Za-z0-9])?",
     ) {
         let name = Name::parse(&text).unwrap();

@@ -7,7 +7,7 @@ use crate::outcome::ReasonCode;
 const URL: &str = "http://127.0.0.1:8440";
 
 #[test]
-fn an_opened_incident_is_told_as_the_contract_gives_it() {
+fn the_opened_payload_matches_the_contract() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, TransitionKind::Opened);
     let body = Body::of_incident("incident.opened", &incident, URL).unwrap();
@@ -50,7 +50,7 @@ fn an_opened_incident_is_told_as_the_contract_gives_it() {
 }
 
 #[test]
-fn a_resolved_incident_says_how_long_it_lasted() {
+fn a_resolved_incident_includes_its_duration() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, TransitionKind::Opened);
     step(&mut incident, TransitionKind::Resolved);
@@ -68,7 +68,7 @@ fn a_resolved_incident_says_how_long_it_lasted() {
 }
 
 #[test]
-fn a_deed_by_hand_shows_the_regions_as_last_decided() {
+fn a_manual_action_includes_the_last_region_votes() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, TransitionKind::Opened);
     step(&mut incident, TransitionKind::Acknowledged);
@@ -96,7 +96,7 @@ fn a_system_incident_has_neither_monitor_nor_regions() {
 }
 
 #[test]
-fn a_test_is_about_nothing() {
+fn a_test_event_has_no_subject() {
     assert_eq!(
         Body::of_test(START).to_json(),
         r#"{"type":"test","timestamp":"2026-03-01T10:02:03.004Z","data":{"incident":null,"transition":null,"monitor":null,"reason":null,"regions":null,"heartbeat":null}}"#
@@ -104,7 +104,7 @@ fn a_test_is_about_nothing() {
 }
 
 #[test]
-fn a_body_reads_back_to_the_same_bytes() {
+fn a_body_round_trips_to_the_same_bytes() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, TransitionKind::Opened);
     step(&mut incident, TransitionKind::Commented);
@@ -117,7 +117,7 @@ fn a_body_reads_back_to_the_same_bytes() {
 }
 
 #[test]
-fn a_missed_heartbeat_has_no_target_and_no_regions_but_says_what_was_expected() {
+fn a_missed_heartbeat_has_a_schedule_but_no_target_or_regions() {
     let every = Schedule::Every(Duration::from_secs(25 * 3_600));
     let incident = heartbeat_incident(ReasonCode::HeartbeatMissed, "no ping since", every);
     let text = Body::of_incident("incident.opened", &incident, URL)
@@ -130,7 +130,7 @@ fn a_missed_heartbeat_has_no_target_and_no_regions_but_says_what_was_expected() 
 }
 
 #[test]
-fn a_heartbeat_by_cron_says_so_with_its_time_zone() {
+fn a_cron_heartbeat_includes_its_expression_and_time_zone() {
     let cron = Schedule::Cron(Cron::parse("0 2 * * *", "Europe/Berlin").unwrap());
     let incident = heartbeat_incident(ReasonCode::HeartbeatFailed, "exit code 3", cron);
     let body = Body::of_incident("incident.opened", &incident, URL).unwrap();

@@ -8,7 +8,7 @@ pub const RETRY_MIN: Duration = Duration::from_secs(5);
 pub const RETRY_MAX: Duration = Duration::from_secs(3_600);
 
 /// The maximum number of rejected recipients listed in an error.
-const NAMED_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// The outcome of a delivery attempt.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -108,11 +108,11 @@ impl Refusal {
     pub fn told(refusals: &[Self]) -> String {
         let mut sorted: Vec<&Self> = refusals.iter().collect();
         sorted.sort_by_key(|refusal| !refusal.is_final());
-        let named = sorted.iter().take(NAMED_MAX);
+        let named = sorted.iter().take(LISTED_MAX);
         let named = named.map(|one| format!("{}: {}", one.receiver, one.failure.text));
         let mut parts: Vec<String> = named.collect();
-        if refusals.len() > NAMED_MAX {
-            parts.push(format!("and {} more", refusals.len() - NAMED_MAX));
+        if refusals.len() > LISTED_MAX {
+            parts.push(format!("and {} more", refusals.len() - LISTED_MAX));
         }
         parts.join("; ")
     }
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn every_status_has_one_meaning() {
+    fn every_http_status_is_classified() {
         assert!((200..300).all(|status| kind(status).is_none()));
         for status in [
             301, 302, 307, 401, 403, 404, 408, 425, 429, 500, 502, 503, 599,
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_asks_for_time_in_seconds_or_until_a_date() {
+    fn retry_after_accepts_seconds_or_a_date() {
         let now = Time::parse_rfc3339("2026-03-01T10:00:00Z").unwrap();
         let asked = |value| retry_after(value, now);
         assert_eq!(asked(" 120 "), Some(Duration::from_secs(120)));

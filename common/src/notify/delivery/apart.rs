@@ -1,6 +1,6 @@
 //! Per-recipient retries, for when only some recipients of a channel accept a notification.
 
-use super::{Delivery, Entry, Recipients, Refusal, RowSubject, Step, backoff, untried};
+use super::{Context, Delivery, Entry, Recipients, Refusal, RowSubject, backoff, fresh_copy};
 use crate::identity::receiver_key;
 use crate::notify::row::Row;
 
@@ -8,13 +8,13 @@ impl Delivery {
     /// Applies per-recipient outcomes. If any recipient accepted, the entry is delivered, and
     /// temporarily rejected recipients get separate entries, except in a `channel test`. Otherwise
     /// the entry is retried without the permanently rejected recipients.
-    pub(super) fn answered_by_receivers(
+    pub(super) fn apply_recipient_outcomes(
         &mut self,
         mut row: Row,
         reached: bool,
         rejections: Vec<Refusal>,
         random: u64,
-        cx: &mut Step<'_>,
+        cx: &mut Context<'_>,
     ) {
         if !reached {
             let rejected = rejections.iter().filter(|rejection| rejection.is_final());
@@ -24,24 +24,26 @@ impl Delivery {
             return;
         }
         let is_test = matches!(row.subject, RowSubject::Test(_));
-        let retryable = rejections.into_iter().filter(|rejection| !rejection.is_final());
+        let retryable = rejections
+            .into_iter()
+            .filter(|rejection| !rejection.is_final());
         for Refusal { receiver, failure } in retryable.filter(|_| !is_test) {
             let apart = Row {
                 attempts: 1,
                 next_at: cx.now + backoff(1, random),
                 first_failed_at: Some(cx.now),
                 last_error: failure.text,
-                ..apart(&row, receiver, cx)
+                ..recipient_entry(&row, receiver, cx)
             };
             cx.save(apart.clone());
-            self.admit(apart, cx);
+            self.enqueue(apart, cx);
         }
         self.delivered(row, cx);
     }
 
     /// Before an attempt, creates separate entries for recipients with an earlier notification of
     /// the same subject pending, to preserve their order.
-    pub(super) fn split(&mut self, id: u64, cx: &mut Step<'_>) {
+    pub(super) fn split(&mut self, id: u64, cx: &mut Context<'_>) {
         let Some(Entry { row, .. }) = self.entries.get(&id) else {
             return;
         };
@@ -49,16 +51,16 @@ impl Delivery {
             return;
         }
         let mut row = row.clone();
-        let mut waiting = self.queues.apart(&row.subject, row.channel);
+        let mut waiting = self.queues.split_recipients(&row.subject, row.channel);
         waiting.retain(|receiver| !row.recipients.without.contains(receiver));
         if waiting.is_empty() {
             return;
         }
         for receiver in waiting {
-            let apart = apart(&row, receiver.clone(), cx);
+            let apart = recipient_entry(&row, receiver.clone(), cx);
             row.recipients.without.push(receiver);
             cx.save(apart.clone());
-            self.admit(apart, cx);
+            self.enqueue(apart, cx);
         }
         self.update(row.clone());
         cx.save(row);
@@ -66,12 +68,12 @@ impl Delivery {
 }
 
 /// Creates an entry for one recipient. It has no fallback, because the channel reaches the others.
-fn apart(row: &Row, receiver: String, cx: &mut Step<'_>) -> Row {
+fn recipient_entry(row: &Row, receiver: String, cx: &mut Context<'_>) -> Row {
     Row {
         recipients: Recipients {
             only: Some(receiver.clone()),
             without: Vec::new(),
         },
-        ..untried(row, receiver_key(&row.key, &receiver), cx)
+        ..fresh_copy(row, receiver_key(&row.key, &receiver), cx)
     }
 }

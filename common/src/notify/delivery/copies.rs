@@ -1,6 +1,6 @@
 //! Copies undeliverable notifications to the fallback channel.
 
-use super::{COPY_AFTER, COPY_MEMORY, Delivery, Entry, Step, untried};
+use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Entry, fresh_copy};
 use crate::id::ChannelId;
 use crate::identity::copy_key;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
@@ -8,7 +8,7 @@ use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 impl Delivery {
     /// Copies an entry and all later ones in its line, so that the fallback channel also receives
     /// the resolution.
-    pub(super) fn copy(&mut self, id: u64, cx: &mut Step<'_>) {
+    pub(super) fn copy(&mut self, id: u64, cx: &mut Context<'_>) {
         let Some(entry) = self.entries.get(&id) else {
             return;
         };
@@ -20,7 +20,7 @@ impl Delivery {
         }
     }
 
-    fn copy_one(&mut self, id: u64, cx: &mut Step<'_>) {
+    fn copy_one(&mut self, id: u64, cx: &mut Context<'_>) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -39,10 +39,10 @@ impl Delivery {
             channel: to,
             purpose: Purpose::Fallback(row.channel),
             created_at: cx.now,
-            ..untried(&row, copy_key(&row.key, to), cx)
+            ..fresh_copy(&row, copy_key(&row.key, to), cx)
         };
         cx.save(copy.clone());
-        self.admit(copy, cx);
+        self.enqueue(copy, cx);
     }
 
     /// Whether a channel has received or will receive a transition, directly or as another
@@ -51,7 +51,7 @@ impl Delivery {
     fn has_transition(&self, subject: &RowSubject, seq: u32, channel: ChannelId) -> bool {
         let waiting = self.queues.line_of(subject, channel);
         let mut waiting = waiting.iter().filter_map(|id| self.entries.get(id));
-        let delivered = self.lingering.get(subject);
+        let delivered = self.retained.get(subject);
         let tried = |e: &Entry| e.in_flight || e.row.attempts > 0;
         waiting.any(|e| e.row.seq == seq || (e.row.seq > seq && tried(e)))
             || delivered.is_some_and(|rows| {
@@ -63,7 +63,7 @@ impl Delivery {
 
     /// Whether `to` has a pending or delivered copy about this subject as the fallback of
     /// `channel`.
-    pub(super) fn knows_by_copy(
+    pub(super) fn has_fallback_copy(
         &self,
         subject: &RowSubject,
         channel: ChannelId,
@@ -71,7 +71,7 @@ impl Delivery {
     ) -> bool {
         let is_it = |row: &Row| row.channel == to && row.purpose == Purpose::Fallback(channel);
         let waiting = self.queues.line_of(subject, to);
-        let delivered = self.lingering.get(subject);
+        let delivered = self.retained.get(subject);
         waiting
             .iter()
             .filter_map(|id| self.entries.get(id))
@@ -81,13 +81,13 @@ impl Delivery {
 
     /// Supersedes the copy of a delivered entry, unless any copy about the subject was already
     /// attempted.
-    pub(super) fn supersede_copy(&mut self, row: &Row, cx: &mut Step<'_>) {
+    pub(super) fn supersede_copy(&mut self, row: &Row, cx: &mut Context<'_>) {
         let Some(to) = row.fallback.filter(|_| row.fell_back) else {
             return;
         };
         let of_row = Purpose::Fallback(row.channel);
         let told = |known: &Row| known.channel == to && known.purpose == of_row;
-        if let Some(delivered) = self.lingering.get(&row.subject)
+        if let Some(delivered) = self.retained.get(&row.subject)
             && delivered.iter().any(told)
         {
             return;
@@ -109,24 +109,24 @@ impl Delivery {
         }
     }
 
-    pub(super) fn linger(&mut self, row: Row) {
-        let rows = self.lingering.entry(row.subject.clone());
+    pub(super) fn retain_settled(&mut self, row: Row) {
+        let rows = self.retained.entry(row.subject.clone());
         rows.or_default().push(row);
     }
 
-    pub(super) fn forget(&mut self, subject: &RowSubject, cx: &mut Step<'_>) {
-        for row in self.lingering.remove(subject).unwrap_or_default() {
+    pub(super) fn forget(&mut self, subject: &RowSubject, cx: &mut Context<'_>) {
+        for row in self.retained.remove(subject).unwrap_or_default() {
             cx.forget(row);
         }
     }
 
     /// Expires retained entries. An incident may stay open forever, or its channels may not
     /// subscribe to resolutions.
-    pub(super) fn forget_old(&mut self, cx: &mut Step<'_>) {
+    pub(super) fn forget_old(&mut self, cx: &mut Context<'_>) {
         let now = cx.now;
         let old = |row: &Row| row.created_at + COPY_MEMORY <= now;
         let forgotten: Vec<RowSubject> = self
-            .lingering
+            .retained
             .iter()
             .filter(|(_, rows)| rows.iter().all(old))
             .map(|(subject, _)| subject.clone())

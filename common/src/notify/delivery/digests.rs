@@ -1,7 +1,7 @@
 //! Groups outbox entries into digests during an alert storm.
 
 use super::rate_limit::connection_limit;
-use super::{ChannelId, Delivery, Destination, Row, RowSubject, Step, Throttle, Time, next_at};
+use super::{ChannelId, Context, Delivery, Destination, Row, RowSubject, Throttle, Time, next_at};
 use crate::notify::channel::Channel;
 
 /// Limits the entries per digest, because they are settled in one commit. The rest follow
@@ -52,7 +52,7 @@ impl Delivery {
     }
 
     /// Collects the entries that share an attempt with `first`.
-    pub(super) fn gather(&mut self, first: Row, cx: &mut Step<'_>) -> Vec<Row> {
+    pub(super) fn gather(&mut self, first: Row, cx: &mut Context<'_>) -> Vec<Row> {
         let throttle = self.throttles.get_mut(&first.channel);
         let is_near_limit = throttle.is_some_and(|it| it.record(cx.now));
         if !self.is_paced(&first) {
@@ -77,7 +77,7 @@ impl Delivery {
 
     /// Adds entire lines, so that a resolution does not wait another minute behind its opening.
     /// Returns whether all due entries fit: a digest has a size limit and a single recipient list.
-    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, cx: &mut Step<'_>) -> bool {
+    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, cx: &mut Context<'_>) -> bool {
         let heads = [rows[0].id].into_iter().chain(self.queues.waiting(to));
         let heads = heads.filter_map(|id| self.entries.get(&id));
         let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.row)).collect();

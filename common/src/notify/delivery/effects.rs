@@ -86,10 +86,7 @@ impl Change {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Report {
     /// The endpoint is permanently gone, so the channel must be disabled.
-    Disable {
-        channel: ChannelId,
-        reason: String,
-    },
+    Disable { channel: ChannelId, reason: String },
     /// Deliveries keep failing. Opens a system incident unless one is open.
     Failing {
         channel: ChannelId,
@@ -98,7 +95,5 @@ pub enum Report {
         error: String,
     },
     /// A delivery succeeded. Resolves the system incident, if any.
-    Working {
-        channel: ChannelId,
-    },
+    Working { channel: ChannelId },
 }

@@ -59,21 +59,21 @@ impl Slots {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Destination {
     pub(super) channel: ChannelId,
-    pub(super) receiver: Option<String>,
+    pub(super) recipient: Option<String>,
 }
 
 impl Destination {
     pub(super) const fn whole(channel: ChannelId) -> Self {
         Self {
             channel,
-            receiver: None,
+            recipient: None,
         }
     }
 
     pub(super) fn of(row: &Row) -> Self {
         Self {
             channel: row.channel,
-            receiver: row.recipients.only.clone(),
+            recipient: row.recipients.only.clone(),
         }
     }
 }
@@ -83,11 +83,11 @@ impl Destination {
 type LineKey = (RowSubject, Destination);
 
 /// The sort key within a line: transition number, then entry ID.
-type Place = (u32, u64);
+type LinePosition = (u32, u64);
 
 #[derive(Debug, Default)]
 struct Line {
-    rows: BTreeSet<Place>,
+    rows: BTreeSet<LinePosition>,
     in_flight: bool,
     /// The due time and ID under which the head is queued.
     armed: Option<(Time, u64)>,
@@ -154,7 +154,7 @@ pub(super) struct Queues {
     /// The project of each channel that does not belong to `default`.
     projects: BTreeMap<ChannelId, ProjectId>,
     /// The attempts to single recipients of each channel, which share the limit of one channel.
-    to_receivers: BTreeMap<ChannelId, usize>,
+    recipient_attempts: BTreeMap<ChannelId, usize>,
 }
 
 impl Queues {
@@ -171,7 +171,7 @@ impl Queues {
 
     /// The queues of whole channels, excluding per-recipient queues.
     pub(super) fn channels(&self) -> impl Iterator<Item = (ChannelId, &ChannelQueue)> {
-        let whole = self.queues.iter().filter(|(to, _)| to.receiver.is_none());
+        let whole = self.queues.iter().filter(|(to, _)| to.recipient.is_none());
         whole.map(|(to, queue)| (to.channel, queue))
     }
 
@@ -183,21 +183,21 @@ impl Queues {
     }
 
     /// The recipients of a channel that have separate entries about this subject.
-    pub(super) fn apart(&self, subject: &RowSubject, channel: ChannelId) -> Vec<String> {
+    pub(super) fn split_recipients(&self, subject: &RowSubject, channel: ChannelId) -> Vec<String> {
         let from = (subject.clone(), Destination::whole(channel));
         let lines = self.lines.range(from..);
         let of_channel = lines.take_while(|((s, to), _)| s == subject && to.channel == channel);
         let with_rows = of_channel.filter(|(_, line)| !line.rows.is_empty());
         with_rows
-            .filter_map(|((_, to), _)| to.receiver.clone())
+            .filter_map(|((_, to), _)| to.recipient.clone())
             .collect()
     }
 
     /// Removes empty per-recipient queues.
-    pub(super) fn forget_idle_receivers(&mut self) {
+    pub(super) fn remove_idle_recipients(&mut self) {
         let idle = |queue: &ChannelQueue| queue.pending == 0 && queue.in_flight == 0;
         self.queues
-            .retain(|to, queue| to.receiver.is_none() || !idle(queue));
+            .retain(|to, queue| to.recipient.is_none() || !idle(queue));
     }
 
     /// Shifts all timestamps after a wall clock jump.
@@ -252,12 +252,12 @@ impl Queues {
     }
 
     /// Releases the concurrency slot of a finished attempt.
-    pub(super) fn landed(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
+    pub(super) fn finish_attempt(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
         let key = key(row);
         let queue = self.queue(&key.1);
         queue.in_flight = queue.in_flight.saturating_sub(1);
-        if key.1.receiver.is_some()
-            && let Some(in_flight) = self.to_receivers.get_mut(&row.channel)
+        if key.1.recipient.is_some()
+            && let Some(in_flight) = self.recipient_attempts.get_mut(&row.channel)
         {
             *in_flight = in_flight.saturating_sub(1);
         }
@@ -332,7 +332,7 @@ impl Queues {
     }
 
     /// Whether any entry about this subject is queued.
-    pub(super) fn any_of(&self, subject: &RowSubject) -> bool {
+    pub(super) fn has_subject(&self, subject: &RowSubject) -> bool {
         let lowest = Destination::whole(ChannelId::from_bytes([0; 16]));
         let first = (subject.clone(), lowest);
         let mut from = self.lines.range(first..);
@@ -363,8 +363,8 @@ impl Queues {
         if let Some(interval) = queue.min_interval {
             queue.held_until = Some(now + interval);
         }
-        if to.receiver.is_some() {
-            *self.to_receivers.entry(to.channel).or_default() += 1;
+        if to.recipient.is_some() {
+            *self.recipient_attempts.entry(to.channel).or_default() += 1;
         }
         if let Some(subject) = subject_of(id)
             && let Some(line) = self.lines.get_mut(&(subject, to))
@@ -388,9 +388,9 @@ impl Queues {
             if queue.pending == 0 || !slots.has_room(self.projects.get(&to.channel), self.limits) {
                 return false;
             }
-            let to_receivers = self.to_receivers.get(&to.channel).copied();
+            let to_receivers = self.recipient_attempts.get(&to.channel).copied();
             let is_at_limit = to_receivers.unwrap_or(0) >= self.limits.per_channel;
-            queue.has_room(self.limits) && !(is_at_limit && to.receiver.is_some())
+            queue.has_room(self.limits) && !(is_at_limit && to.recipient.is_some())
         })
     }
 

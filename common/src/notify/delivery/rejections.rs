@@ -13,7 +13,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Answer, Delivery, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject, Step};
+use super::{
+    Answer, Context, Delivery, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject,
+};
 use crate::time::Time;
 
 /// Rejections of this many different notifications start the backoff.
@@ -173,7 +175,7 @@ impl Delivery {
     }
 
     /// Gives up on expired entries during a backoff, where their last attempt could be days away.
-    pub(super) fn expire_backed_off(&mut self, to: &Destination, cx: &mut Step<'_>) {
+    pub(super) fn expire_backed_off(&mut self, to: &Destination, cx: &mut Context<'_>) {
         let queue = self.queues.queue(to);
         if queue.rejections.backoff.is_none() {
             return;
@@ -182,8 +184,7 @@ impl Delivery {
         let mut heads = self.queues.waiting(to);
         while let Some(id) = heads.pop() {
             let entry = self.entries.get(&id).filter(|entry| !entry.in_flight);
-            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= cx.now)
-            else {
+            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= cx.now) else {
                 continue;
             };
             let row = entry.row.clone();

@@ -7,14 +7,14 @@ use crate::notify::row::Row;
 use crate::time::Time;
 
 /// The context of one call to [`super::Delivery::on`].
-pub(super) struct Step<'a> {
+pub(super) struct Context<'a> {
     pub(super) now: Time,
     pub(super) ids: &'a mut dyn FnMut() -> u64,
     pub(super) changes: BTreeMap<u64, Change>,
     pub(super) reports: Vec<Report>,
 }
 
-impl Step<'_> {
+impl Context<'_> {
     pub(super) fn save(&mut self, row: Row) {
         self.changes.insert(row.id, Change::Save(row));
     }

@@ -161,7 +161,7 @@ const NONE: [u64; 0] = [];
 const COPY: u64 = 1_001;
 
 #[test]
-fn a_new_row_is_tried_at_once_and_settled_when_taken() {
+fn a_new_entry_is_attempted_immediately_and_settled_on_delivery() {
     let mut desk = Desk::new();
     assert_eq!(desk.add(vec![opened(1, 1, A)]), [1]);
     assert_eq!(desk.deliver(1), NONE);
@@ -194,7 +194,7 @@ fn another_incident_and_another_channel_do_not_wait() {
 }
 
 #[test]
-fn a_failing_channel_is_tried_one_row_at_a_time() {
+fn a_failing_channel_gets_one_attempt_at_a_time() {
     let mut desk = Desk::new();
     assert_eq!(desk.add(vec![opened(1, 1, B)]), [1]);
     desk.fail(1);
@@ -203,7 +203,7 @@ fn a_failing_channel_is_tried_one_row_at_a_time() {
 }
 
 #[test]
-fn a_channel_that_works_again_gets_all_that_waits_for_it() {
+fn a_recovered_channel_receives_all_pending_entries() {
     let mut desk = Desk::new();
     desk.random = u64::MAX;
     desk.add(vec![opened(1, 1, B), opened(2, 2, B)]);
@@ -238,7 +238,7 @@ fn a_retry_after_holds_back_the_whole_channel() {
 }
 
 #[test]
-fn a_message_that_was_sent_beside_it_ends_no_retry_after() {
+fn a_concurrent_delivery_does_not_end_a_retry_after_pause() {
     let mut desk = Desk::new();
     assert_eq!(desk.add(vec![opened(1, 1, B), opened(2, 2, B)]), [1, 2]);
     desk.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
@@ -251,7 +251,7 @@ fn a_message_that_was_sent_beside_it_ends_no_retry_after() {
 }
 
 #[test]
-fn a_rejected_row_is_dead_at_once_and_its_fallback_gets_a_copy() {
+fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(desk.finish(1, refused_for_good()), [COPY]);
@@ -264,7 +264,7 @@ fn a_rejected_row_is_dead_at_once_and_its_fallback_gets_a_copy() {
 }
 
 #[test]
-fn a_message_that_a_receiver_rejects_is_copied_at_once_and_tried_for_a_day() {
+fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(desk.finish(1, Answer::of_status(422, None)), [COPY]);
@@ -281,7 +281,7 @@ fn a_message_that_a_receiver_rejects_is_copied_at_once_and_tried_for_a_day() {
 }
 
 #[test]
-fn the_fallback_gets_its_copy_after_three_failures_and_the_row_is_still_tried() {
+fn the_fallback_gets_a_copy_after_three_failures_and_retries_continue() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(desk.fail(1), NONE);
@@ -293,7 +293,7 @@ fn the_fallback_gets_its_copy_after_three_failures_and_the_row_is_still_tried() 
 }
 
 #[test]
-fn the_fallback_gets_its_copy_after_two_minutes_of_silence() {
+fn the_fallback_gets_a_copy_after_two_minutes_without_delivery() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(desk.wait(119), NONE);
@@ -301,7 +301,7 @@ fn the_fallback_gets_its_copy_after_two_minutes_of_silence() {
 }
 
 #[test]
-fn who_got_a_copy_of_the_beginning_gets_one_of_the_end() {
+fn a_fallback_that_received_the_opening_receives_the_resolution() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     desk.wait(120);
@@ -318,7 +318,7 @@ fn who_got_a_copy_of_the_beginning_gets_one_of_the_end() {
 }
 
 #[test]
-fn what_waits_behind_a_copied_row_is_copied_with_it() {
+fn entries_behind_a_copied_entry_are_copied_too() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A), resolved(2, 1, A)]);
     assert_eq!(desk.finish(1, refused_for_good()), [2, COPY]);
@@ -326,7 +326,7 @@ fn what_waits_behind_a_copied_row_is_copied_with_it() {
 }
 
 #[test]
-fn a_copy_that_nobody_tried_is_superseded_when_the_row_gets_through() {
+fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
     let mut desk = Desk::new();
     desk.add(vec![opened(9, 9, B)]);
     desk.finish(9, Answer::of_status(503, Some(Duration::from_secs(600))));
@@ -348,7 +348,7 @@ fn a_copy_that_was_tried_is_never_superseded() {
 }
 
 #[test]
-fn a_copy_makes_no_further_hop() {
+fn a_copy_is_not_copied_again() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     desk.finish(1, refused_for_good());
@@ -367,7 +367,7 @@ fn two_channels_with_one_fallback_give_it_one_copy() {
 }
 
 #[test]
-fn a_failure_by_a_setting_of_our_own_is_tried_for_five_minutes() {
+fn a_configuration_error_is_retried_for_five_minutes() {
     let wrong_password = Failure::new(FailureKind::Doubtful, "wrong password");
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, B)]);
@@ -391,7 +391,7 @@ fn a_failure_by_a_setting_of_our_own_is_tried_for_five_minutes() {
 }
 
 #[test]
-fn a_receiver_that_is_gone_switches_the_channel_off() {
+fn a_gone_endpoint_disables_the_channel() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(desk.finish(1, Answer::of_status(410, None)), [COPY]);
@@ -400,7 +400,7 @@ fn a_receiver_that_is_gone_switches_the_channel_off() {
 }
 
 #[test]
-fn a_row_to_a_channel_that_is_off_is_suppressed_with_the_reason() {
+fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     let answer = Answer::Withheld("the channel is off".to_owned());
@@ -435,7 +435,7 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
 }
 
 #[test]
-fn a_channel_that_was_saved_is_tried_at_once() {
+fn saving_a_channel_retries_it_immediately() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, B)]);
     desk.finish(1, Answer::of_status(503, Some(Duration::from_secs(3_000))));
@@ -444,7 +444,7 @@ fn a_channel_that_was_saved_is_tried_at_once() {
 }
 
 #[test]
-fn a_row_is_given_up_after_a_day() {
+fn an_entry_expires_after_a_day() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, B)]);
     desk.fail(1);
@@ -462,7 +462,7 @@ fn a_row_is_given_up_after_a_day() {
 }
 
 #[test]
-fn a_restart_tries_what_was_not_settled_and_nothing_else() {
+fn a_restart_retries_only_unsettled_entries() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     desk.deliver(1);
@@ -470,7 +470,7 @@ fn a_restart_tries_what_was_not_settled_and_nothing_else() {
 }
 
 #[test]
-fn a_row_that_is_brought_twice_is_sent_once() {
+fn an_entry_that_is_added_twice_is_sent_once() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, B)]);
     assert_eq!(desk.add(vec![opened(1, 1, B)]), NONE);
@@ -489,7 +489,7 @@ fn a_test_is_tried_once_and_reports_no_failure() {
 }
 
 #[test]
-fn attempts_are_bounded_per_channel_and_in_all() {
+fn concurrent_attempts_are_limited_per_channel_and_in_total() {
     let mut desk = Desk::new();
     let to_one = (0..100).map(|n| opened(n, n as u8, B)).collect();
     assert_eq!(desk.add(to_one).len(), Limits::default().per_channel);
@@ -526,7 +526,7 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
 }
 
 #[test]
-fn an_event_that_a_receiver_has_no_use_for_is_not_copied() {
+fn a_skipped_event_is_not_copied() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert!(

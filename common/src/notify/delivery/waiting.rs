@@ -6,23 +6,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Delivery, Step};
+use super::{Context, Delivery};
 use crate::id::ChannelId;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 use crate::time::Time;
 
 #[derive(Debug)]
-struct Held {
+struct Deferred {
     row: Row,
     /// When to dispatch the entry to its owner.
     due: Time,
-    asked: bool,
+    is_dispatched: bool,
 }
 
 /// The deferred entries.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
-    rows: BTreeMap<u64, Held>,
+    rows: BTreeMap<u64, Deferred>,
     due: BTreeSet<(Time, u64)>,
     /// The newest entry for each subject and channel.
     newest: BTreeMap<Line, u64>,
@@ -53,24 +53,26 @@ impl Waiting {
             let key = newer.row.key.clone();
             return Some((row, key));
         }
-        let replaced = before.filter(|held| !held.asked).map(|held| held.row.id);
+        let replaced = before
+            .filter(|held| !held.is_dispatched)
+            .map(|held| held.row.id);
         let replaced = replaced.and_then(|id| self.remove(id));
         let key = row.key.clone();
         self.newest.insert(line, row.id);
         self.due.insert((row.next_at, row.id));
         self.rows.insert(
             row.id,
-            Held {
+            Deferred {
                 due: row.next_at,
                 row,
-                asked: false,
+                is_dispatched: false,
             },
         );
         replaced.map(|row| (row, key))
     }
 
     fn remove(&mut self, id: u64) -> Option<Row> {
-        let Held { row, due, .. } = self.rows.remove(&id)?;
+        let Deferred { row, due, .. } = self.rows.remove(&id)?;
         self.due.remove(&(due, id));
         let line = line_of(&row);
         if self.newest.get(&line) == Some(&id) {
@@ -82,7 +84,7 @@ impl Waiting {
     /// Shifts due times after a wall clock jump, except for dispatched entries.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         self.due.clear();
-        for (&id, held) in self.rows.iter_mut().filter(|(_, held)| !held.asked) {
+        for (&id, held) in self.rows.iter_mut().filter(|(_, held)| !held.is_dispatched) {
             held.row.next_at = held.row.next_at.moved(by_millis);
             held.due = held.row.next_at;
             self.due.insert((held.due, id));
@@ -90,7 +92,7 @@ impl Waiting {
     }
 
     /// Makes the selected entries due, if a silence or a dependency holds them.
-    pub(super) fn hurry_held(&mut self, now: Time, is_selected: impl Fn(&Row) -> bool) {
+    pub(super) fn reevaluate_held(&mut self, now: Time, is_selected: impl Fn(&Row) -> bool) {
         for (&id, held) in &mut self.rows {
             if held.row.is_held() && is_selected(&held.row) && self.due.remove(&(held.due, id)) {
                 held.due = now;
@@ -100,8 +102,8 @@ impl Waiting {
     }
 
     /// The entries that have not been dispatched to their owner.
-    pub(super) fn unasked(&self) -> impl Iterator<Item = &Row> {
-        let held = self.rows.values().filter(|held| !held.asked);
+    pub(super) fn undispatched(&self) -> impl Iterator<Item = &Row> {
+        let held = self.rows.values().filter(|held| !held.is_dispatched);
         held.map(|held| &held.row)
     }
 
@@ -122,7 +124,7 @@ impl Waiting {
         {
             self.due.remove(&(at, id));
             if let Some(held) = self.rows.get_mut(&id) {
-                held.asked = true;
+                held.is_dispatched = true;
                 due.push(held.row.clone());
             }
         }
@@ -132,7 +134,7 @@ impl Waiting {
 
 impl Delivery {
     /// Adds a deferred entry, which supersedes an older one for the same incident and channel.
-    pub(super) fn wait_for_step(&mut self, row: Row, cx: &mut Step<'_>) {
+    pub(super) fn defer(&mut self, row: Row, cx: &mut Context<'_>) {
         if let Some((mut row, by)) = self.waiting.put(row) {
             self.settled.insert(row.id);
             row.state = RowState::Superseded(by);
@@ -142,25 +144,25 @@ impl Delivery {
 
     /// Applies the owner's decision. The entry may also be unchanged, if it was reloaded from the
     /// store in the meantime.
-    pub(super) fn step_answered(&mut self, row: Row, cx: &mut Step<'_>) {
+    pub(super) fn apply_owner_decision(&mut self, row: Row, cx: &mut Context<'_>) {
         if row.is_waiting() {
             let known = self.waiting.rows.get(&row.id);
             if known.is_some_and(|held| held.row.next_at != row.next_at) {
                 self.waiting.remove(row.id);
-                self.wait_for_step(row, cx);
+                self.defer(row, cx);
             }
             return;
         }
         self.waiting.remove(row.id);
         if row.state == RowState::Pending {
-            self.admit(row, cx);
+            self.enqueue(row, cx);
         } else {
             self.withdrawn(row, cx);
         }
     }
 
     /// Settles an entry that its owner decided not to send.
-    pub(super) fn withdrawn(&mut self, row: Row, cx: &mut Step<'_>) {
+    pub(super) fn withdrawn(&mut self, row: Row, cx: &mut Context<'_>) {
         self.settled.insert(row.id);
         cx.settle(row);
     }

@@ -107,5 +107,5 @@ fn escalates_first(
 }
 
 fn opened_at(incident: &Incident) -> Time {
-    steps::beginning(incident).map_or(incident.decided_at, |it| it.at)
+    steps::start_transition(incident).map_or(incident.decided_at, |it| it.at)
 }

@@ -50,7 +50,7 @@ impl Outage {
         }
         let undelivered = &incident.scheduled.dependencies.undelivered;
         channels.retain(|channel| !undelivered.contains(channel));
-        let escalation = steps::still_wanted(incident, routing).into_keys();
+        let escalation = steps::remaining(incident, routing).into_keys();
         Some(Self {
             recovered_at,
             channels,
@@ -88,6 +88,6 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
             channels.remove(&row.channel);
         }
     }
-    channels.retain(|channel| !steps::is_told(incident, *channel));
+    channels.retain(|channel| !steps::is_notified(incident, *channel));
     channels.into_iter()
 }

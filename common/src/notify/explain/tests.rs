@@ -66,7 +66,7 @@ fn reasons(explanation: &Explanation) -> Vec<String> {
 }
 
 #[test]
-fn without_routes_all_channels_hear_of_global_incidents_by_the_default_rule() {
+fn default_routing_notifies_all_channels_of_global_incidents() {
     let all = explain(&monitor(&[]), &routing(&[1, 2], Vec::new()));
     let scopes: Vec<Scope> = all.iter().map(|e| e.scope).collect();
     assert_eq!(scopes, [Scope::Global, Scope::Regional]);
@@ -76,7 +76,7 @@ fn without_routes_all_channels_hear_of_global_incidents_by_the_default_rule() {
 }
 
 #[test]
-fn every_picker_of_a_channel_is_named() {
+fn every_rule_that_selects_a_channel_is_listed() {
     let routes = vec![route(1, &[1]), route(2, &[1, 2])];
     let all = explain(&monitor(&[2]), &routing(&[1, 2], routes));
     let both = vec![By::Route(route_id(1)), By::Route(route_id(2))];
@@ -85,7 +85,7 @@ fn every_picker_of_a_channel_is_named() {
 }
 
 #[test]
-fn a_step_is_shown_where_it_would_tell_somebody() {
+fn a_step_is_shown_only_if_it_would_notify_a_channel() {
     let routes = vec![
         then(route(1, &[1]), &[(300, &[2]), (900, &[3])]),
         then(route(2, &[2]), &[(60, &[3])]),
@@ -100,7 +100,7 @@ fn a_step_is_shown_where_it_would_tell_somebody() {
 }
 
 #[test]
-fn each_matcher_that_does_not_fit_is_named_with_what_is() {
+fn each_failed_matcher_is_listed_with_the_actual_value() {
     let mut other = route(1, &[1]);
     other.severity = vec![Severity::Info, Severity::Warning];
     other.labels = BTreeMap::from([
@@ -124,7 +124,7 @@ fn each_matcher_that_does_not_fit_is_named_with_what_is() {
 }
 
 #[test]
-fn a_monitor_that_one_region_decides_has_no_regional_incidents() {
+fn a_quorum_of_one_has_no_regional_incidents() {
     let mut lone = monitor(&[]);
     lone.spec.regions.truncate(1);
     let all = explain(&lone, &routing(&[1], Vec::new()));
@@ -132,7 +132,7 @@ fn a_monitor_that_one_region_decides_has_no_regional_incidents() {
 }
 
 #[test]
-fn a_heartbeat_has_global_incidents_alone() {
+fn a_heartbeat_has_only_global_incidents() {
     let draft = HeartbeatDraft {
         name: Some("nightly".to_owned()),
         every: Some(Duration::from_secs(60)),
@@ -162,7 +162,7 @@ fn a_heartbeat_has_global_incidents_alone() {
 }
 
 #[test]
-fn warnings_are_explained_where_a_monitor_may_give_them() {
+fn only_warnings_that_a_monitor_can_raise_are_explained() {
     let mut critical = route(1, &[1]);
     critical.severity = vec![Severity::Critical];
     let slow = HttpDraft {

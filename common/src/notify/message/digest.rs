@@ -58,7 +58,7 @@ impl Group {
         }
     }
 
-    const fn look(self) -> (&'static str, Marker) {
+    const fn label_and_marker(self) -> (&'static str, Marker) {
         match self {
             Self::Down => ("Down", Marker::Red),
             Self::StillDown => ("Still down", Marker::Red),
@@ -93,28 +93,35 @@ impl Message {
         let bodies: Vec<Body> = bodies.iter().map(|it| with_local_texts(it, zone)).collect();
         let groups = grouped(&bodies);
         let count = |(group, bodies): (&Group, &Vec<&Body>)| {
-            format!("{} {}", bodies.len(), group.look().0.to_lowercase())
+            format!(
+                "{} {}",
+                bodies.len(),
+                group.label_and_marker().0.to_lowercase()
+            )
         };
         let counts: Vec<String> = groups.iter().map(count).collect();
-        let marker = groups.keys().next().map_or(Marker::Grey, |it| it.look().1);
+        let marker = groups
+            .keys()
+            .next()
+            .map_or(Marker::Grey, |it| it.label_and_marker().1);
         let mut message = Self::new(marker, format!("SUMMARY: {}", counts.join(", ")));
         for (group, bodies) in &groups {
-            let (label, of_group) = group.look();
-            message.say(label, list(bodies, LIST_MAX.min(LISTS_MAX / groups.len())));
+            let (label, of_group) = group.label_and_marker();
+            message.add_fact(label, list(bodies, LIST_MAX.min(LISTS_MAX / groups.len())));
             if of_group == marker {
                 let worst = bodies.first().and_then(|body| body.data.severity());
                 message.severity = message.severity.max(worst);
             }
         }
         if let Some(down) = down_now {
-            message.say("Total down now", down.to_string());
+            message.add_fact("Total down now", down.to_string());
             // Green would be read as "all clear".
             if down > 0 && marker == Marker::Green {
                 message.marker = Marker::Grey;
             }
         }
         if let Some(channels) = copies_of {
-            message.say(
+            message.add_fact(
                 "Copy",
                 format!("includes notifications that {channels} could not deliver"),
             );
@@ -240,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn names_without_room_are_counted_and_no_service_cuts_the_list() {
+    fn omitted_names_are_counted_and_no_service_truncates_the_list() {
         let down = |n| events(&format!("a_b_c_d_{n}"), "info", &[Opened]);
         let message = Message::digest(&(0..200).flat_map(down).collect::<Vec<_>>(), None, None);
         let (named, more) = message.facts[0].value.split_once(" and ").unwrap();

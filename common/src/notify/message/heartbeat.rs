@@ -21,7 +21,7 @@ pub(super) fn of_heartbeat(
     let name = data.monitor.as_ref().map_or("", |monitor| &monitor.name);
     let target = format!("{name} heartbeat");
     if transition.kind == "resolved" {
-        return of_end(&target, heartbeat, incident, transition, at, zone);
+        return of_resolution(&target, heartbeat, incident, transition, at, zone);
     }
     let code = data
         .reason
@@ -36,19 +36,19 @@ pub(super) fn of_heartbeat(
         _ => (Marker::Red, "FAILED"),
     };
     let mut message = Message::new(marker, format!("{word}: {target}"));
-    message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Note", transition.note.clone());
+    message.add_fact("By", transition.by.clone().unwrap_or_default());
+    message.add_fact("Note", transition.note.clone());
     let text = data.reason.as_ref().map_or("", |reason| &reason.text);
     if !(is_missed && text.starts_with(NO_PING)) {
-        message.say("Reason", reason(data));
+        message.add_fact("Reason", reason(data));
     }
-    message.say("Expected", expected(heartbeat));
-    message.say("Last ping", last_ping(heartbeat, at, zone));
-    message.say("Started", zone.format(incident.started_at));
+    message.add_fact("Expected", expected(heartbeat));
+    message.add_fact("Last ping", last_ping(heartbeat, at, zone));
+    message.add_fact("Started", zone.format(incident.started_at));
     message
 }
 
-fn of_end(
+fn of_resolution(
     target: &str,
     heartbeat: &HeartbeatPart,
     incident: &IncidentPart,
@@ -69,11 +69,11 @@ fn of_end(
         Some(_) => Message::new(Marker::Grey, format!("CLOSED: {target}")),
     };
     let lasted = incident.duration_seconds.map(|seconds| span(seconds.0));
-    message.say("Down for", lasted.unwrap_or_default());
-    message.say("Closed", how.unwrap_or_default());
-    message.say("By", transition.by.clone().unwrap_or_default());
-    message.say("Last ping", last_ping(heartbeat, at, zone));
-    message.say("Started", zone.format(incident.started_at));
+    message.add_fact("Down for", lasted.unwrap_or_default());
+    message.add_fact("Closed", how.unwrap_or_default());
+    message.add_fact("By", transition.by.clone().unwrap_or_default());
+    message.add_fact("Last ping", last_ping(heartbeat, at, zone));
+    message.add_fact("Started", zone.format(incident.started_at));
     message
 }
 
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missed_heartbeat_says_how_often_it_was_expected_and_how_old_its_last_ping_is() {
+    fn a_missed_heartbeat_shows_its_schedule_and_last_ping() {
         let incident = heartbeat_incident(ReasonCode::HeartbeatMissed, "no ping", daily());
         assert_eq!(
             text(&incident),
@@ -137,7 +137,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     }
 
     #[test]
-    fn a_job_that_begins_and_never_ends_is_told_from_one_that_is_silent() {
+    fn an_unfinished_job_is_distinguished_from_a_missed_ping() {
         let why = "runs have started, but none has finished since 2026-03-01 09:02 UTC";
         let dying = heartbeat_incident(ReasonCode::HeartbeatMissed, why, daily());
         let start = format!("MISSED: nightly_cleanup heartbeat\n\nReason: {why}\nExpected: ");
@@ -146,7 +146,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     }
 
     #[test]
-    fn a_job_that_failed_or_ran_too_long_is_told_from_one_that_was_silent() {
+    fn failures_and_overruns_are_distinguished_from_a_missed_ping() {
         let cron = Schedule::Cron(Cron::parse("0 2 * * *", "Europe/Berlin").unwrap());
         let failed = heartbeat_incident(ReasonCode::HeartbeatFailed, "exit code 3", cron);
         let failed = text(&failed);
@@ -161,7 +161,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     }
 
     #[test]
-    fn a_job_that_is_well_again_is_up_and_one_that_was_paused_is_not() {
+    fn a_recovered_heartbeat_is_up_and_a_paused_one_is_closed() {
         let mut incident = heartbeat_incident(ReasonCode::HeartbeatMissed, "no ping", daily());
         let facts = incident.transitions[0].evidence.clone();
         step(&mut incident, TransitionKind::Resolved);
@@ -186,7 +186,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     }
 
     #[test]
-    fn who_takes_it_is_said() {
+    fn an_acknowledgment_shows_its_author() {
         let mut incident = heartbeat_incident(ReasonCode::HeartbeatMissed, "no ping", daily());
         step(&mut incident, TransitionKind::Acknowledged);
         let taken = text(&incident);

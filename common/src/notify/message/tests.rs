@@ -25,7 +25,7 @@ fn with_target(target: &str, name: &str) -> Incident {
 }
 
 #[test]
-fn down_says_what_why_where_and_since_when() {
+fn down_shows_target_reason_regions_and_start() {
     let mut incident = incident(Scope::Global);
     assert_eq!(
         text(&mut incident, Opened),
@@ -43,7 +43,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 }
 
 #[test]
-fn up_says_how_long_it_was_down() {
+fn up_shows_the_downtime() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, Opened);
     let message = render(&mut incident, Resolved);
@@ -64,7 +64,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 }
 
 #[test]
-fn a_regional_failure_is_called_so() {
+fn a_regional_failure_is_labeled_regional() {
     let mut incident = incident(Scope::Regional);
     assert!(text(&mut incident, Opened).starts_with("REGIONAL: api.example.com/health"));
     let widened = text(&mut incident, Widened);
@@ -78,7 +78,7 @@ fn a_regional_failure_is_called_so() {
 }
 
 #[test]
-fn an_end_that_nobody_saw_is_not_called_up() {
+fn an_unobserved_resolution_is_not_labeled_up() {
     for resolution in [
         Resolution::Unobserved,
         Resolution::Forced,
@@ -98,7 +98,7 @@ fn an_end_that_nobody_saw_is_not_called_up() {
 }
 
 #[test]
-fn an_end_by_hand_is_called_so() {
+fn a_manual_resolution_is_labeled_as_manual() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, Resolved);
     incident.resolution = Some(Resolution::Forced);
@@ -109,7 +109,7 @@ fn an_end_by_hand_is_called_so() {
 }
 
 #[test]
-fn an_acknowledgement_says_who_and_what() {
+fn an_acknowledgment_shows_its_author_and_note() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, Opened);
     let text = text(&mut incident, Acknowledged);
@@ -138,7 +138,7 @@ fn a_target_is_shown_without_user_query_and_usual_port() {
 }
 
 #[test]
-fn names_that_the_operator_set_are_shown() {
+fn custom_region_names_are_shown() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, Opened);
     let body = Body::of_incident("incident.opened", &incident, "").unwrap();
@@ -155,7 +155,7 @@ fn names_that_the_operator_set_are_shown() {
 }
 
 #[test]
-fn system_incidents_and_tests_have_a_first_fact_too() {
+fn system_incidents_and_tests_have_a_title() {
     let mut lost = system_incident(ReasonCode::RegionLost, "us-east");
     let opened = text(&mut lost, Opened);
     assert!(opened.starts_with("SYSTEM: region us-east has no agent\n\nAffects: api\n"));
@@ -168,7 +168,7 @@ fn system_incidents_and_tests_have_a_first_fact_too() {
 }
 
 #[test]
-fn spans_show_their_two_largest_units() {
+fn durations_show_their_two_largest_units() {
     for (seconds, shown) in [
         (0, "less than 1s"),
         (12, "12s"),

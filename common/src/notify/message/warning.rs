@@ -19,16 +19,16 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zo
         let what = if is_domain { "DOMAIN" } else { "CERTIFICATE" };
         let mut message = Message::new(Marker::Yellow, format!("{what} {expires}: {subject}"));
         if warning.certificate.is_some() {
-            message.say("Monitor", target);
+            message.add_fact("Monitor", target);
         }
         let label = if end <= at { "Expired" } else { "Expires" };
-        message.say(label, zone.format(end));
+        message.add_fact(label, zone.format(end));
         return message;
     }
     let Some(lasted) = warning.duration_seconds else {
         let mut message = Message::new(Marker::Yellow, format!("SLOW: {target}"));
-        message.say("Reason", reason);
-        message.say("Since", zone.format(at));
+        message.add_fact("Reason", reason);
+        message.add_fact("Since", zone.format(at));
         return message;
     };
     let is_fast = warning.reason.code == "latency";
@@ -37,9 +37,9 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zo
         false => (Marker::Grey, "CLOSED"),
     };
     let mut message = Message::new(marker, format!("{word}: {target}"));
-    message.say("Slow for", span(lasted.0));
+    message.add_fact("Slow for", span(lasted.0));
     if !is_fast {
-        message.say("Closed", reason);
+        message.add_fact("Closed", reason);
     }
     message
 }
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_warning_says_what_was_seen_and_since_when() {
+    fn a_warning_shows_its_reason_and_start() {
         let threshold = Duration::from_millis(800);
         let slow = Reason::new(ReasonCode::Latency, "took 1.20 s, exceeding 800ms");
         assert_eq!(
@@ -127,7 +127,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
     }
 
     #[test]
-    fn a_certificate_says_how_long_it_lasts() {
+    fn a_certificate_warning_shows_the_remaining_validity() {
         let said = |hours: u32| {
             let about = WarningAbout::CertificateExpiring {
                 expires_at: START + Duration::from_secs(3600) * hours,

@@ -53,7 +53,7 @@ const CHANGE: &str = "incident.updated";
 const END: &str = "incident.resolved";
 
 #[test]
-fn without_routes_every_channel_gets_everything_of_scope_global() {
+fn without_routes_every_channel_gets_all_global_events() {
     let routing = routing(&[1, 2], Vec::new());
     let mut global = incident(Scope::Global);
     let begin = expect(&[(1, BEGIN), (2, BEGIN)]);
@@ -74,7 +74,7 @@ fn a_monitors_own_channels_replace_the_default_route() {
 }
 
 #[test]
-fn a_monitors_own_channels_come_beside_those_of_routes() {
+fn a_monitors_own_channels_are_added_to_those_of_routes() {
     let routing = routing(&[1, 2], vec![route(1, &[1])]);
     let mut global = incident(Scope::Global);
     let told = told_with(&mut global, Opened, &routing, &[channel_id(2)]);
@@ -89,7 +89,7 @@ fn a_channel_of_several_routes_gets_a_transition_once() {
 }
 
 #[test]
-fn matchers_that_do_not_fit_tell_nobody() {
+fn a_route_that_does_not_match_notifies_no_channel() {
     let fits_not: [fn(&mut Route); 3] = [
         |r| r.severity = vec![Severity::Info],
         |r| r.labels = BTreeMap::from([("team".to_owned(), "other".to_owned())]),
@@ -105,7 +105,7 @@ fn matchers_that_do_not_fit_tell_nobody() {
 }
 
 #[test]
-fn a_told_channel_hears_the_end_although_its_route_is_gone() {
+fn a_notified_channel_gets_the_resolution_after_its_route_is_removed() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
     told(&mut global, Opened, &before);
@@ -114,7 +114,7 @@ fn a_told_channel_hears_the_end_although_its_route_is_gone() {
 }
 
 #[test]
-fn a_route_of_opened_alone_gets_no_end() {
+fn an_opened_only_route_gets_no_resolution() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["opened"])]);
     let mut global = incident(Scope::Global);
     assert_eq!(told(&mut global, Opened, &routing), expect(&[(1, BEGIN)]));
@@ -123,7 +123,7 @@ fn a_route_of_opened_alone_gets_no_end() {
 }
 
 #[test]
-fn a_route_of_resolved_alone_gets_only_the_end() {
+fn a_resolved_only_route_gets_only_the_resolution() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["resolved"])]);
     let mut global = incident(Scope::Global);
     assert_eq!(told(&mut global, Opened, &routing), expect(&[]));
@@ -132,7 +132,7 @@ fn a_route_of_resolved_alone_gets_only_the_end() {
 }
 
 #[test]
-fn a_route_of_resolved_alone_saved_during_the_incident_gets_the_end() {
+fn a_resolved_only_route_added_during_the_incident_gets_the_resolution() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
     told(&mut global, Opened, &before);
@@ -143,7 +143,7 @@ fn a_route_of_resolved_alone_saved_during_the_incident_gets_the_end() {
 }
 
 #[test]
-fn a_route_saved_during_the_incident_brings_no_end_without_a_beginning() {
+fn a_route_added_during_the_incident_gets_no_resolution_without_an_opening() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
     told(&mut global, Opened, &before);
@@ -152,7 +152,7 @@ fn a_route_saved_during_the_incident_brings_no_end_without_a_beginning() {
 }
 
 #[test]
-fn the_first_message_of_a_widened_incident_is_its_beginning() {
+fn the_first_notification_of_a_widened_incident_is_an_opening() {
     let regional = with_scopes(route(1, &[1]), &[Scope::Regional]);
     let routing = routing(&[1, 2], vec![regional, route(2, &[2])]);
     let mut incident = incident(Scope::Regional);
@@ -167,7 +167,7 @@ fn the_first_message_of_a_widened_incident_is_its_beginning() {
 }
 
 #[test]
-fn the_lists_of_several_routes_add_up() {
+fn the_event_filters_of_several_routes_are_merged() {
     let routes = vec![
         with_events(route(1, &[1]), &["opened"]),
         with_events(route(2, &[1]), &["resolved"]),
@@ -181,7 +181,7 @@ fn the_lists_of_several_routes_add_up() {
 
 /// Found by the property below: the channel had heard of the widening, then of the beginning.
 #[test]
-fn a_channel_that_follows_changes_alone_gets_no_beginning_in_their_middle() {
+fn an_updates_only_channel_gets_no_late_opening() {
     let updates = with_events(route(1, &[1]), &["updated"]);
     let any_scope = [Scope::Global, Scope::Regional];
     let before = routing(&[1], vec![with_scopes(updates, &any_scope)]);
@@ -200,7 +200,7 @@ fn a_channel_that_follows_changes_alone_gets_no_beginning_in_their_middle() {
 }
 
 #[test]
-fn nothing_follows_the_end() {
+fn nothing_is_sent_after_the_resolution() {
     let routing = routing(&[1], Vec::new());
     let mut global = incident(Scope::Global);
     told(&mut global, Opened, &routing);
@@ -209,7 +209,7 @@ fn nothing_follows_the_end() {
 }
 
 #[test]
-fn a_removed_channel_is_not_written_to() {
+fn a_removed_channel_is_not_notified() {
     let mut global = incident(Scope::Global);
     told(&mut global, Opened, &routing(&[1, 2], Vec::new()));
     let after = routing(&[2], Vec::new());
@@ -217,7 +217,7 @@ fn a_removed_channel_is_not_written_to() {
 }
 
 #[test]
-fn system_incidents_go_where_a_route_names_them_else_to_every_channel() {
+fn system_incidents_use_system_routes_or_else_every_channel() {
     let named = vec![with_events(route(1, &[1]), &["system"]), route(2, &[2])];
     let to_one = routing(&[1, 2], named);
     let mut lost = system_incident(ReasonCode::RegionLost, "us-east");
@@ -237,7 +237,7 @@ fn system_incidents_go_where_a_route_names_them_else_to_every_channel() {
 }
 
 #[test]
-fn a_route_of_system_alone_takes_no_monitor() {
+fn a_system_only_route_matches_no_monitor() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["system"])]);
     let mut global = incident(Scope::Global);
     assert_eq!(told(&mut global, Opened, &routing), expect(&[]));
@@ -245,14 +245,14 @@ fn a_route_of_system_alone_takes_no_monitor() {
 }
 
 #[test]
-fn a_channel_is_not_told_of_its_own_failure() {
+fn a_channel_is_not_notified_of_its_own_failure() {
     let mut failing = system_incident(ReasonCode::ChannelFailing, "channel-1");
     let told = told(&mut failing, Opened, &routing(&[1, 2], Vec::new()));
     assert_eq!(told, expect(&[(2, "system.opened")]));
 }
 
 #[test]
-fn a_fallback_that_is_told_itself_gets_no_copy() {
+fn a_directly_notified_fallback_gets_no_copy() {
     let mut both = routing(&[1, 2], Vec::new());
     both.channels.get_mut(&channel_id(1)).unwrap().fallback = Some(channel_id(2));
     let mut global = incident(Scope::Global);
@@ -264,7 +264,7 @@ fn a_fallback_that_is_told_itself_gets_no_copy() {
 }
 
 #[test]
-fn a_row_freezes_the_display_names_of_its_own_regions() {
+fn an_entry_stores_the_display_names_of_its_regions() {
     let mut routing = routing(&[1], Vec::new());
     for (id, name) in [("eu-west", "Frankfurt"), ("sa-east", "São Paulo")] {
         let region = Region::parse(id).unwrap();
@@ -308,7 +308,7 @@ fn nth(n: usize, of: usize, choice: usize, scope: Scope) -> TransitionKind {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn whatever_the_routes_do_a_channel_hears_the_beginning_first_and_the_end_last(
+    fn with_any_routes_the_opening_is_first_and_the_resolution_last(
         story in story(), regional in any::<bool>(),
     ) {
         let mut incident = incident(if regional { Scope::Regional } else { Scope::Global });

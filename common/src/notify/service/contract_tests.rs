@@ -137,7 +137,7 @@ fn a_shared_flag_has_the_same_help_and_syntax_in_every_service() {
 
 proptest! {
     #[test]
-    fn any_message_is_within_the_limits_and_calls_nobody(message in hostile()) {
+    fn any_message_is_within_the_limits_and_has_no_mentions(message in hostile()) {
         let sent = |service| requests(service, &message, Body::of_test(START)).remove(0);
         prop_assert!(chat::size(&text(&sent("telegram"), "/text")) <= 4096);
         prop_assert!(chat::size(&text(&sent("pagerduty"), "/payload/summary")) <= 1024);
@@ -154,7 +154,7 @@ proptest! {
 }
 
 #[test]
-fn a_pager_hears_of_no_comment_and_no_reminder() {
+fn a_pager_receives_no_comments_or_reminders() {
     use TransitionKind::{Acknowledged, Commented, Narrowed, Opened, Resolved, Widened};
     let mut incident = incident(Scope::Regional);
     let mut actions = Vec::new();
@@ -267,7 +267,7 @@ fn an_invalid_or_misplaced_telegram_topic_is_rejected_with_the_fix() {
 }
 
 #[test]
-fn ntfy_is_signed_in_to_at_the_root_above_the_topic() {
+fn ntfy_posts_to_the_server_root_with_the_credentials() {
     let body = Body::of_test(START);
     let message = Message::render(&body, &BTreeMap::new(), None);
     assert_eq!(
@@ -277,7 +277,7 @@ fn ntfy_is_signed_in_to_at_the_root_above_the_topic() {
 }
 
 #[test]
-fn a_rate_limit_pauses_the_channel_as_each_service_means_it() {
+fn the_pause_after_a_429_depends_on_the_service() {
     let pause = |service, body| {
         failure(service, 429, body)
             .retry_after
@@ -292,7 +292,7 @@ fn a_rate_limit_pauses_the_channel_as_each_service_means_it() {
 }
 
 #[test]
-fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
+fn errors_are_classified_by_status_even_if_truncated_and_quote_no_secret() {
     let quoting = r#"{"message":"bad hunter2","description":"bad hunter2"}"#;
     for service in SERVICES {
         let rejected = failure(service, 400, quoting);
@@ -310,7 +310,7 @@ fn a_refusal_counts_by_its_status_also_when_cut_off_and_repeats_no_secret() {
 }
 
 #[test]
-fn settings_that_cannot_work_are_refused() {
+fn invalid_settings_are_rejected() {
     for (service, name, value, expected) in [
         ("teams", URL, "https://acme.webhook.office.com/x", "retired"),
         (

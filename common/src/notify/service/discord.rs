@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Place, Reply, Request, Service, Setting, Site, URL, said};
+use super::{Place, Reply, Request, Service, Setting, Site, URL, redacted_excerpt};
 use crate::notify::chat;
 use crate::notify::delivery::{Answer, FailureKind};
 use crate::notify::message::{Fact, Message, RUNBOOK};
@@ -54,7 +54,7 @@ const LINK: &str = "Link";
 
 /// Discord's error response.
 #[derive(Default, Deserialize)]
-struct Refusal {
+struct ErrorResponse {
     #[serde(default)]
     message: String,
     code: Option<i64>,
@@ -73,11 +73,11 @@ pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
     if let Some(failure) = reply.false_success(url) {
         return failure;
     }
-    let error: Refusal = serde_json::from_slice(&reply.body).unwrap_or_default();
+    let error: ErrorResponse = serde_json::from_slice(&reply.body).unwrap_or_default();
     let code = error.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));
     let text = format!("{}{}", error.message, shown.unwrap_or_default());
-    let mut answer = reply.answer(&said(&text, url));
+    let mut answer = reply.answer(&redacted_excerpt(&text, url));
     if let Answer::Failed(failure) = &mut answer {
         let wait = error.retry_after;
         let wait = wait.and_then(|value| Endpoint::of(url).retry_after(value));
@@ -90,7 +90,7 @@ pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
 }
 
 fn place(url: &Url) -> Option<Place> {
-    if Endpoint::is_discords(url.as_str()) {
+    if Endpoint::is_discord_webhook(url.as_str()) {
         return Some(Place::Webhook);
     }
     let host = url.host_str().unwrap_or_default().trim_end_matches('.');

@@ -4,7 +4,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use url::Url;
 
-use super::{ACCESS_TOKEN, Answer, PART_MIN, Reply, Settings, said};
+use super::{ACCESS_TOKEN, Answer, PART_MIN, Reply, Settings, redacted_excerpt};
 use crate::notify::delivery::{Failure, FailureKind};
 
 /// The content type of a JSON body.
@@ -92,7 +92,10 @@ impl Reply {
     #[must_use]
     pub fn quoting(&self, error: Option<&str>, settings: &Settings) -> Answer {
         let body = String::from_utf8_lossy(&self.body);
-        self.answer(&said(error.unwrap_or(&body), &settings.joined()))
+        self.answer(&redacted_excerpt(
+            error.unwrap_or(&body),
+            &settings.joined(),
+        ))
     }
 
     /// As [`Self::quoting`], but a 2xx response also fails if its body is a web page or reports an error.
@@ -136,7 +139,7 @@ impl Reply {
         let text = format!(
             "HTTP {}, but not delivered: {}",
             self.status,
-            said(error, secrets)
+            redacted_excerpt(error, secrets)
         );
         Answer::Failed(Failure::new(FailureKind::Rejected, text))
     }

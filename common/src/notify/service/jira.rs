@@ -24,7 +24,7 @@ pub static JIRA: Service = Service {
             "Jira Service Management API integration key; accepts @FILE or env:NAME",
         )
         .labeled("API key"),
-        Setting::OTHER_ADDRESS,
+        Setting::URL_OVERRIDE,
     ],
     address: "https://api.atlassian.com/jsm/ops/integration",
     headers: |settings| vec![("Authorization", format!("GenieKey {}", settings.get(KEY)))],

@@ -24,7 +24,7 @@ pub static PAGERDUTY: Service = Service {
             "PagerDuty Events API v2 integration key; accepts @FILE or env:NAME",
         )
         .labeled("Integration key"),
-        Setting::OTHER_ADDRESS,
+        Setting::URL_OVERRIDE,
     ],
     address: "https://events.pagerduty.com/v2/enqueue",
     check,

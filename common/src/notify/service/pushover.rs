@@ -36,7 +36,7 @@ pub static PUSHOVER: Service = Service {
              until acknowledged",
         )
         .labeled("Priority"),
-        Setting::OTHER_ADDRESS,
+        Setting::URL_OVERRIDE,
     ],
     address: "https://api.pushover.net",
     check,

@@ -30,7 +30,7 @@ pub struct Setting {
 
 impl Setting {
     /// The optional URL override of a service that has a default API URL.
-    pub(super) const OTHER_ADDRESS: Self = Self {
+    pub(super) const URL_OVERRIDE: Self = Self {
         label: "API URL",
         is_required: false,
         ..Self::secret(

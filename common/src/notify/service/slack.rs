@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::discord::{self, Endpoint};
-use super::{Place, Reply, Request, Service, Setting, Site, URL, plain_answer};
+use super::{Place, Reply, Request, Service, Setting, Site, URL, classify_plain_response};
 use crate::notify::chat;
 use crate::notify::delivery::Answer;
 use crate::notify::message::{DESCRIPTION, Fact, Message, RUNBOOK};
@@ -56,7 +56,7 @@ const TEXT_MAX: usize = 3000;
 const SECTIONS_MAX: usize = 40;
 
 fn request(url: &str, message: &Message) -> Request {
-    if Endpoint::is_discords(url) {
+    if Endpoint::is_discord_webhook(url) {
         return discord::request(url, message);
     }
     Request {
@@ -67,9 +67,9 @@ fn request(url: &str, message: &Message) -> Request {
 
 /// Slack's errors are plain text codes such as `invalid_blocks` or `no_service`.
 fn answer(url: &str, reply: &Reply) -> Answer {
-    match Endpoint::is_discords(url) {
+    match Endpoint::is_discord_webhook(url) {
         true => discord::answer(url, reply),
-        false => plain_answer(url, reply),
+        false => classify_plain_response(url, reply),
     }
 }
 

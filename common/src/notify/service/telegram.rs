@@ -34,7 +34,7 @@ pub static TELEGRAM: Service = Service {
             "ID of the topic to post in, if the Telegram chat is a forum",
         )
         .labeled("Topic ID"),
-        Setting::OTHER_ADDRESS,
+        Setting::URL_OVERRIDE,
     ],
     address: "https://api.telegram.org",
     check,

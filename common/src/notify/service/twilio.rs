@@ -26,7 +26,7 @@ pub static TWILIO: Service = Service {
         Setting::access_token("Auth token of the account").labeled("Auth token"),
         Setting::sender("Twilio phone number or sender ID, such as +15551234567"),
         Setting::recipient("Phone number of the recipient, such as +15557654321"),
-        Setting::OTHER_ADDRESS,
+        Setting::URL_OVERRIDE,
     ],
     address: "https://api.twilio.com",
     check,

@@ -111,7 +111,7 @@ fn reminding(minutes: u32, route: Route) -> Route {
 }
 
 #[test]
-fn what_is_still_down_is_told_when_the_silences_end_and_steps_count_from_then() {
+fn an_ongoing_outage_notifies_when_silences_end_and_escalates_from_then() {
     let mut outage = Outage::new(then(route(1, &[1]), &[(300, &[2])]));
     outage.silence(0, 60);
     outage.silence(30, 120);
@@ -145,7 +145,7 @@ fn quiet_hours_of_one_channel_delay_no_other() {
 }
 
 #[test]
-fn what_is_over_or_taken_by_then_is_not_told_and_says_why() {
+fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
     for (kind, why) in [
         (Resolved, "ended before the silence did"),
         (Acknowledged, "acknowledged"),
@@ -171,7 +171,7 @@ fn what_is_over_or_taken_by_then_is_not_told_and_says_why() {
 }
 
 #[test]
-fn who_was_told_before_hears_the_end_in_the_silence_and_nothing_after_it() {
+fn a_notified_channel_gets_the_resolution_during_a_silence_and_nothing_later() {
     let mut outage = Outage::new(route(1, &[1]));
     outage.silence(1, 60);
     outage
@@ -184,7 +184,7 @@ fn who_was_told_before_hears_the_end_in_the_silence_and_nothing_after_it() {
 }
 
 #[test]
-fn a_widening_in_a_silence_is_told_after_it() {
+fn a_change_to_global_scope_is_sent_after_the_silence() {
     let mut outage = Outage::new(reminding(30, route(1, &[1])));
     outage.silence(1, 60);
     outage.moves(&[Opened, Narrowed, Widened]).until(100);
@@ -195,7 +195,7 @@ fn a_widening_in_a_silence_is_told_after_it() {
 }
 
 #[test]
-fn a_fallback_gets_neither_a_second_beginning_nor_an_end_alone() {
+fn a_fallback_gets_no_duplicate_opening_or_orphaned_resolution() {
     for (to, kinds) in [(&[1, 2][..], &[Opened][..]), (&[1], &[Opened, Resolved])] {
         let mut outage = Outage::new(route(1, to));
         outage
@@ -217,7 +217,7 @@ fn a_fallback_gets_neither_a_second_beginning_nor_an_end_alone() {
 }
 
 #[test]
-fn a_held_message_outlasts_a_step_and_is_asked_for_once_when_a_silence_ends() {
+fn a_held_entry_outlasts_a_step_and_is_dispatched_once_when_a_silence_ends() {
     let mut outage = Outage::new(route(1, &[1]));
     let stepping = then(route(2, &[2]), &[(300, &[1])]);
     outage.routing.routes.insert(stepping.id, stepping);
@@ -246,7 +246,7 @@ fn system_incidents_are_never_silenced() {
 }
 
 #[test]
-fn reminders_come_ever_later_until_somebody_acknowledges() {
+fn reminder_intervals_grow_until_an_acknowledgment() {
     let mut outage = Outage::new(reminding(30, route(1, &[1])));
     outage.silence(80, 100);
     outage.moves(&[Opened]).until(5000);
@@ -269,7 +269,7 @@ fn reminders_come_ever_later_until_somebody_acknowledges() {
 
 proptest! {
     #[test]
-    fn a_channel_hears_one_beginning_outside_of_silences_and_then_the_end(
+    fn a_channel_gets_one_opening_outside_silences_and_then_the_resolution(
         silences in prop::collection::vec((0..10_u32, 1..6_u32, prop::option::of(1..3_u8)), 0..4),
         between in prop::collection::vec(prop::sample::select(vec![Commented, Narrowed, Widened, Acknowledged]), 0..9),
         ends in any::<bool>(),

@@ -104,7 +104,7 @@ fn a_step_waits_from_the_commit_of_the_opening() {
 }
 
 #[test]
-fn a_step_that_is_due_says_how_the_incident_stands_and_its_channel_hears_the_end() {
+fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened).moves(Commented);
     let due = START + 5 * MINUTE;
@@ -147,14 +147,14 @@ fn nothing_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
 }
 
 #[test]
-fn nothing_fires_after_the_end() {
+fn nothing_fires_after_the_resolution() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened).moves(Resolved);
     assert_eq!(desk.why_not(), OVER);
 }
 
 #[test]
-fn widening_voids_the_acknowledgement_and_begins_the_steps_anew() {
+fn widening_clears_the_acknowledgment_and_restarts_escalation() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
     let mut desk = Desk::new(Scope::Regional, routing(&[1, 2], vec![both]));
@@ -168,7 +168,7 @@ fn widening_voids_the_acknowledgement_and_begins_the_steps_anew() {
 }
 
 #[test]
-fn narrowing_goes_on_counting_for_the_routes_that_take_the_rest() {
+fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
     let global_alone = then(route(2, &[1]), &[(60, &[3])]);
@@ -187,7 +187,7 @@ fn narrowing_goes_on_counting_for_the_routes_that_take_the_rest() {
 }
 
 #[test]
-fn a_channel_that_was_told_is_not_told_again() {
+fn a_notified_channel_is_not_notified_again() {
     let routes = vec![then(route(1, &[1]), &[(300, &[2])]), route(2, &[2])];
     let mut desk = Desk::new(Scope::Global, routing(&[1, 2], routes));
     desk.moves(Opened);
@@ -220,7 +220,7 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
 }
 
 #[test]
-fn a_step_of_a_route_that_is_gone_is_not_sent() {
+fn a_step_of_a_removed_route_is_not_sent() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened);
     desk.routing.routes.clear();
@@ -228,7 +228,7 @@ fn a_step_of_a_route_that_is_gone_is_not_sent() {
 }
 
 #[test]
-fn a_step_to_a_channel_that_is_gone_is_not_sent() {
+fn a_step_to_a_removed_channel_is_not_sent() {
     let mut desk = Desk::new(Scope::Global, escalating());
     desk.moves(Opened);
     desk.routing.channels.remove(&channel_id(2));
@@ -236,7 +236,7 @@ fn a_step_to_a_channel_that_is_gone_is_not_sent() {
 }
 
 #[test]
-fn a_route_that_does_not_ask_for_the_beginning_has_no_steps() {
+fn a_route_without_the_opened_event_has_no_steps() {
     let mut ends = then(route(1, &[1]), &[(300, &[2])]);
     ends.events = vec!["resolved".to_owned(), "system".to_owned()];
     let routing = routing(&[1, 2], vec![ends]);
@@ -257,7 +257,7 @@ fn a_route_that_does_not_ask_for_the_beginning_has_no_steps() {
 }
 
 #[test]
-fn a_channel_is_not_told_of_its_own_failure_by_a_step() {
+fn a_step_does_not_notify_a_channel_of_its_own_failure() {
     let mut system = then(route(1, &[1]), &[(300, &[2])]);
     system.events = vec!["system".to_owned()];
     let failing = system_incident(ReasonCode::ChannelFailing, "channel-2");
@@ -266,7 +266,7 @@ fn a_channel_is_not_told_of_its_own_failure_by_a_step() {
 }
 
 #[test]
-fn everything_that_is_wrong_with_steps_is_said_at_once() {
+fn all_step_problems_are_reported_together() {
     let step = |after: u64, to: &[u8]| Step {
         after: Duration::from_secs(after),
         to: to.iter().copied().map(channel_id).collect(),
@@ -315,7 +315,7 @@ fn story() -> impl Strategy<Value = Vec<(u8, usize, Vec<Route>)>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn a_step_tells_only_who_was_not_told_of_what_nobody_took_and_they_hear_the_end(
+    fn steps_notify_only_new_channels_while_unacknowledged_and_the_resolution_follows(
         story in story(), regional in any::<bool>(),
     ) {
         let scope = if regional { Scope::Regional } else { Scope::Global };

@@ -37,7 +37,7 @@ fn rendered(source: &str, event: &str) -> Option<String> {
 }
 
 #[test]
-fn values_print_as_json_and_what_is_lacking_as_null() {
+fn values_print_as_json_and_missing_ones_as_null() {
     let source = "[{{ data.reason.text }},{{ data.reason.status_code }},{{ data.step.route }}]";
     assert_eq!(
         rendered(source, "incident.opened").unwrap(),
@@ -48,7 +48,7 @@ fn values_print_as_json_and_what_is_lacking_as_null() {
 }
 
 #[test]
-fn a_mistake_is_told_with_its_event_and_line() {
+fn an_error_includes_its_event_and_line() {
     for (source, said) in [
         ("[\n{{ title ]", "line 2: "),
         (
@@ -78,7 +78,7 @@ fn a_mistake_is_told_with_its_event_and_line() {
 }
 
 #[test]
-fn headers_that_cannot_be_sent_are_refused_all_at_once() {
+fn all_invalid_headers_are_reported_together() {
     let mut problems = Problems::none();
     check_headers(
         &[

@@ -23,7 +23,7 @@ fn asked(world: &World, nonce: u64) -> Vec<(u32, Duration)> {
 }
 
 #[test]
-fn runs_asked_for_start_at_once_and_at_least_their_spacing_apart() {
+fn on_demand_runs_start_immediately_and_keep_their_spacing() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
     world.pass(secs(1));
@@ -35,7 +35,7 @@ fn runs_asked_for_start_at_once_and_at_least_their_spacing_apart() {
 }
 
 #[test]
-fn runs_of_one_ask_never_overlap() {
+fn runs_of_one_request_never_overlap() {
     let mut world = World::new(Limits::default());
     world.lasts = secs(4);
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
@@ -47,7 +47,7 @@ fn runs_of_one_ask_never_overlap() {
 }
 
 #[test]
-fn a_delay_is_kept_and_a_repetition_starts_nothing() {
+fn the_delay_applies_and_a_duplicate_request_is_ignored() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
     let now = world.now.monotonic;
@@ -60,7 +60,7 @@ fn a_delay_is_kept_and_a_repetition_starts_nothing() {
 }
 
 #[test]
-fn an_inline_ask_needs_no_assignment() {
+fn an_inline_request_needs_no_assignment() {
     let mut world = World::new(Limits::default());
     let mut inline = ask(9, Target::Inline(check("inline.example.org")), 1);
     inline.answer_only = true;
@@ -72,7 +72,7 @@ fn an_inline_ask_needs_no_assignment() {
 }
 
 #[test]
-fn asks_for_strangers_and_asks_beyond_the_bound_are_refused() {
+fn requests_for_unassigned_monitors_or_over_the_limit_are_rejected() {
     let mut world = World::new(Limits::default());
     world.on(Input::Ask(ask(1, Target::Assigned(id(1)), 1)));
     assert_eq!(world.refused, [(1, Refusal::NotAssigned)]);
@@ -84,7 +84,7 @@ fn asks_for_strangers_and_asks_beyond_the_bound_are_refused() {
 }
 
 #[test]
-fn an_ask_ends_with_its_monitors_assignment() {
+fn unassigning_a_monitor_cancels_its_requests() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
     world.on(Input::Ask(ask(9, Target::Assigned(id(1)), 5)));
@@ -92,11 +92,11 @@ fn an_ask_ends_with_its_monitors_assignment() {
     world.on(Input::Unassign(vec![id(1)]));
     world.pass(secs(20));
     assert_eq!(asked(&world, 9).len(), 2);
-    assert!(world.scheduler.asks.is_empty());
+    assert!(world.scheduler.requests.is_empty());
 }
 
 #[test]
-fn runs_asked_for_find_a_permit_while_planned_ones_hang() {
+fn on_demand_runs_get_a_permit_while_scheduled_runs_hang() {
     let limits = Limits {
         checks: 10,
         per_destination: 10,

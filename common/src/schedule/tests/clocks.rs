@@ -35,7 +35,7 @@ fn missed_slots_are_skipped_and_reported_not_replayed() {
 }
 
 #[test]
-fn a_step_of_the_wall_clock_makes_no_storm_and_no_slot_in_the_future() {
+fn a_wall_clock_step_causes_no_burst_and_no_future_slot() {
     for step in [3_600_000, -3_600_000, 4_000, -4_000, 700, -700] {
         let mut world = steady(secs(10));
         let before = world.now.monotonic;
@@ -65,7 +65,7 @@ fn a_step_of_the_wall_clock_makes_no_storm_and_no_slot_in_the_future() {
 }
 
 #[test]
-fn lateness_is_told_by_the_monotonic_clock() {
+fn lateness_uses_the_monotonic_clock() {
     let mut world = steady(secs(10));
     world.step_wall(5_000);
     world.starts.clear();

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::schedule::first::{AT_ONCE, HOST_SPACING, LONG_INTERVAL, SPACING};
+use crate::schedule::first::{BURST, HOST_SPACING, LONG_INTERVAL, SPACING};
 use crate::schedule::scheduler::START_STEP;
 
 /// A site with a usual rate limit: ten requests a second, twenty at once, else 429.
@@ -36,17 +36,17 @@ fn beside_slots(world: &World, interval: Duration) -> Vec<Started> {
     first
 }
 
-/// Whether no more than [`AT_ONCE`] lie together, and one more for each `spacing` that passes.
+/// Whether no more than [`BURST`] lie together, and one more for each `spacing` that passes.
 fn are_paced(times: &[Duration], spacing: Duration) -> bool {
     let mut rested_at = Duration::ZERO;
     times.iter().all(|&at| {
         rested_at = rested_at.max(at) + spacing;
-        rested_at <= at + spacing * AT_ONCE
+        rested_at <= at + spacing * BURST
     })
 }
 
 #[test]
-fn forty_pages_of_a_site_with_a_usual_rate_limit_are_never_refused() {
+fn forty_monitors_of_one_site_stay_within_a_typical_rate_limit() {
     for batch in 0..20 {
         let mut requests = Vec::new();
         for region in 0..3 {
@@ -69,7 +69,7 @@ fn forty_pages_of_a_site_with_a_usual_rate_limit_are_never_refused() {
 }
 
 #[test]
-fn a_monitor_that_is_added_while_hundreds_wait_is_checked_at_once() {
+fn a_monitor_added_while_hundreds_wait_is_checked_immediately() {
     let mut world = World::new(Limits::default());
     let many = (1..=600).map(|n| assignment(n, secs(300)));
     world.on(Input::Assign(many.collect()));
@@ -80,7 +80,7 @@ fn a_monitor_that_is_added_while_hundreds_wait_is_checked_at_once() {
 }
 
 #[test]
-fn pages_that_are_seldom_checked_need_not_wait_for_their_slots() {
+fn monitors_with_long_intervals_do_not_wait_for_their_slots() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
     world.on(Input::Assign(pages.collect()));
@@ -90,7 +90,7 @@ fn pages_that_are_seldom_checked_need_not_wait_for_their_slots() {
 }
 
 #[test]
-fn an_interval_that_changes_while_a_monitor_waits_takes_no_first_check_away() {
+fn an_interval_change_keeps_a_pending_first_check() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
     world.on(Input::Assign(pages.collect()));
@@ -106,7 +106,7 @@ fn an_interval_that_changes_while_a_monitor_waits_takes_no_first_check_away() {
 }
 
 #[test]
-fn all_agents_take_a_batch_in_the_same_order() {
+fn all_agents_check_a_batch_in_the_same_order() {
     let order = |monitors: Vec<u16>| {
         let mut world = World::new(Limits::default());
         let list = monitors.into_iter().map(|n| assignment(n, secs(3600)));
@@ -193,12 +193,12 @@ proptest! {
         prop_assert_eq!(world.planned_slots().len(), usize::from(count));
         let first = beside_slots(&world, secs(interval));
         prop_assert!(first.len() <= usize::from(count));
-        let per_second = usize::from(count.div_ceil(50)) + AT_ONCE as usize + 1;
+        let per_second = usize::from(count.div_ceil(50)) + BURST as usize + 1;
         prop_assert!(first.windows(per_second + 1).all(|it| it[per_second].at - it[0].at >= secs(1)));
     }
 
     #[test]
-    fn one_added_monitor_is_checked_at_once(others in 0..200u16, interval in 1..4000u64) {
+    fn one_added_monitor_is_checked_immediately(others in 0..200u16, interval in 1..4000u64) {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign((1..=others).map(|n| on_host(n, secs(20), "h.example.org")).collect()));
         world.pass(secs(30));

@@ -11,7 +11,7 @@ fn limits(checks: u32, per_destination: u32) -> Limits {
 }
 
 #[test]
-fn never_more_checks_run_at_once_than_allowed() {
+fn the_concurrency_limit_is_never_exceeded() {
     let mut world = World::new(limits(2, 10));
     world.lasts = millis(100);
     world.on(Input::Assign(
@@ -108,7 +108,7 @@ fn every_slot_ends_as_a_start_an_overload_or_a_report() {
 }
 
 #[test]
-fn a_thousand_edits_while_waiting_leave_no_litter() {
+fn a_thousand_edits_while_waiting_do_not_accumulate_stale_entries() {
     let mut world = World::new(limits(1, 1));
     world.lasts = secs(3600);
     world.on(Input::Assign(vec![assignment(1, secs(3600))]));

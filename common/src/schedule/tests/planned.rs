@@ -4,7 +4,7 @@ use super::*;
 use crate::schedule::scheduler::START_STEP;
 
 #[test]
-fn a_new_monitor_is_checked_at_once_and_then_by_its_slots() {
+fn a_new_monitor_is_checked_immediately_and_then_on_schedule() {
     let mut world = World::new(Limits::default());
     let begin = world.now;
     world.on(Input::Assign(vec![assignment(1, secs(30))]));
@@ -76,7 +76,7 @@ fn many_new_monitors_are_spread_over_at_most_one_interval() {
 }
 
 #[test]
-fn planned_runs_start_together_and_never_early() {
+fn scheduled_runs_are_coalesced_and_never_early() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(
         (0..3000).map(|n| assignment(n, secs(5))).collect(),
@@ -112,7 +112,7 @@ fn restart_and_failover_do_not_move_the_slots() {
 }
 
 #[test]
-fn an_edit_that_keeps_meaning_and_grid_starts_nothing_and_moves_nothing() {
+fn an_edit_that_keeps_the_check_hash_and_grid_does_not_affect_the_schedule() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(10))]));
     world.pass(secs(25));
@@ -127,7 +127,7 @@ fn an_edit_that_keeps_meaning_and_grid_starts_nothing_and_moves_nothing() {
 }
 
 #[test]
-fn a_monitor_that_comes_to_mean_something_else_is_checked_at_once() {
+fn a_new_check_hash_triggers_an_immediate_check() {
     let mut world = World::new(Limits::default());
     world.lasts = secs(5);
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
@@ -152,7 +152,7 @@ fn another_interval_takes_effect_with_the_next_slot() {
 }
 
 #[test]
-fn a_monitor_that_left_is_checked_no_more_and_at_once_when_it_returns() {
+fn an_unassigned_monitor_stops_and_is_checked_immediately_when_reassigned() {
     let mut world = World::new(Limits::default());
     world.on(Input::Swap(vec![
         assignment(1, secs(10)),

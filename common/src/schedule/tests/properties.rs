@@ -95,7 +95,7 @@ proptest! {
     }
 
     #[test]
-    fn planned_starts_keep_half_an_interval_apart(events in events(), checks in 1..8u32) {
+    fn scheduled_starts_are_at_least_half_an_interval_apart(events in events(), checks in 1..8u32) {
         let mut world = World::new(Limits { checks, per_destination: 2 });
         let steady: Vec<_> = (20..24).map(|n| assignment(n, secs(4))).collect();
         let events: Vec<_> = events.into_iter().filter(|event| !matches!(event, Event::Swap(_))).collect();
@@ -111,7 +111,7 @@ proptest! {
     }
 
     #[test]
-    fn when_all_is_quiet_every_monitor_runs_on_its_grid(events in events()) {
+    fn every_monitor_runs_on_its_grid_in_the_steady_state(events in events()) {
         let mut world = World::new(Limits::default());
         play(&events, &mut world);
         world.lasts = millis(20);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::held::Held;
+use super::held::AssignmentState;
 use crate::id::MonitorId;
 use crate::outcome::{Reason, ReasonCode};
 use crate::schedule::{Assignment, CheckSpec};
@@ -46,23 +46,28 @@ pub enum What {
 }
 
 /// The action to take for a request.
-pub(super) enum Asked {
+pub(super) enum RequestAction {
     Run(Box<RunNow>),
     /// The check cannot run, and the waiting caller needs an error.
-    Refuse {
+    Reject {
         nonce: u64,
         reason: Reason,
     },
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Waiting {
+pub(super) struct DeferredRequests {
     list: VecDeque<(Time, CheckNow)>,
 }
 
-impl Waiting {
+impl DeferredRequests {
     /// Resolves the request, or defers it until its revision arrives.
-    pub(super) fn take(&mut self, request: CheckNow, current: &Held, now: Time) -> Option<Asked> {
+    pub(super) fn submit(
+        &mut self,
+        request: CheckNow,
+        current: &AssignmentState,
+        now: Time,
+    ) -> Option<RequestAction> {
         if lacks_revision(&request, current) {
             if self.list.len() >= WAITING_MAX {
                 self.list.pop_front();
@@ -74,7 +79,7 @@ impl Waiting {
     }
 
     /// Resolves the requests that an assignment change has unblocked.
-    pub(super) fn ready(&mut self, current: &Held, now: Time) -> Vec<Asked> {
+    pub(super) fn ready(&mut self, current: &AssignmentState, now: Time) -> Vec<RequestAction> {
         let mut ready = Vec::new();
         for (at, request) in std::mem::take(&mut self.list) {
             if now.since(at) > WAITS_FOR {
@@ -95,19 +100,24 @@ impl Waiting {
     }
 }
 
-fn lacks_revision(request: &CheckNow, current: &Held) -> bool {
+fn lacks_revision(request: &CheckNow, current: &AssignmentState) -> bool {
     match request.what {
-        Target::Monitor { revision, .. } => {
-            current.position().is_none_or(|have| have.revision < revision)
-        }
+        Target::Monitor { revision, .. } => current
+            .position()
+            .is_none_or(|have| have.revision < revision),
         Target::Inline(_) => false,
     }
 }
 
-fn start(request: CheckNow, current: &Held, received: Time, now: Time) -> Option<Asked> {
+fn start(
+    request: CheckNow,
+    current: &AssignmentState,
+    received: Time,
+    now: Time,
+) -> Option<RequestAction> {
     let answer = request.answer;
     let refuse = move |reason: Reason| {
-        answer.then_some(Asked::Refuse {
+        answer.then_some(RequestAction::Reject {
             nonce: request.nonce,
             reason,
         })
@@ -127,7 +137,7 @@ fn start(request: CheckNow, current: &Held, received: Time, now: Time) -> Option
         What::Monitor(assignment) => assignment.check.timeout,
         What::Inline(spec) => spec.timeout,
     };
-    Some(Asked::Run(Box::new(RunNow {
+    Some(RequestAction::Run(Box::new(RunNow {
         nonce: request.nonce,
         count: request.count,
         spacing: request.spacing,

@@ -138,11 +138,13 @@ impl File {
             Self::Assignment if agent.fallback.is_some() => return None,
             Self::Assignment => {
                 let position = agent.position().filter(|_| agent.has_assignment_to_save());
-                let contact = agent.away_since.unwrap_or(now.floor(CONTACT_INTERVAL));
+                let contact = agent
+                    .disconnected_since
+                    .unwrap_or(now.floor(CONTACT_INTERVAL));
                 position.map(|position| Version::Assignment { position, contact })
             }
             Self::Results => {
-                let backlog = &agent.retained.old;
+                let backlog = &agent.retained.backlog;
                 backlog.iter().next_back().map(|result| Version::Results {
                     count: backlog.len(),
                     newest: result.started,

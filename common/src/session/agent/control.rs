@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use super::asked::Asked;
-use super::held::{Change, Misfit};
+use super::asked::RequestAction;
+use super::held::{Change, Mismatch};
 use super::link::{Link, Up};
 use super::reconnect::fraction_of;
 use super::saved::Contact;
@@ -21,7 +21,7 @@ impl AgentEnd {
         if !matches!(self.link, Link::Opening) {
             return;
         }
-        self.link = Link::Greeting { since: now };
+        self.link = Link::Handshaking { since: now };
         out.push(Effect::Send(AgentMessage::Hello(Hello {
             name: self.settings.name.clone(),
             boot: self.settings.boot,
@@ -29,7 +29,7 @@ impl AgentEnd {
             protocols: PROTOCOLS,
             capabilities: self.settings.capabilities.clone(),
             region: self.settings.region.clone(),
-            have: self.held.reported(),
+            have: self.assignment.reported(),
             waiting: self.retained.waiting(now),
             clock: now,
         })));
@@ -38,23 +38,23 @@ impl AgentEnd {
     pub(super) fn disconnected(&mut self, refused: bool, jitter: f64, now: Time) {
         let window = match &self.link {
             Link::Stopped => return,
-            Link::Up(up) => up.leaves_within,
-            Link::Down { .. } | Link::Opening | Link::Greeting { .. } | Link::Closing => None,
+            Link::Up(up) => up.drain_window,
+            Link::Down { .. } | Link::Opening | Link::Handshaking { .. } | Link::Closing => None,
         };
         let wait = match window {
             Some(window) => fraction_of(window, jitter),
-            None => self.reconnect.wait(refused, jitter),
+            None => self.reconnect.next_delay(refused, jitter),
         };
         self.link = Link::Down {
             retry_at: now + wait,
         };
-        self.away_since.get_or_insert(now);
+        self.disconnected_since.get_or_insert(now);
         if self.contact == Contact::Expected {
             self.contact = Contact::Failed;
         }
         self.retained.disconnected();
-        self.held.disconnected();
-        self.waiting.clear();
+        self.assignment.disconnected();
+        self.deferred.clear();
     }
 
     pub(super) fn received(
@@ -64,91 +64,99 @@ impl AgentEnd {
         out: &mut Vec<Effect>,
     ) {
         match (&mut self.link, message) {
-            (Link::Greeting { .. }, CoordinatorMessage::Welcome(welcome)) => {
-                self.welcomed(&welcome, now, out);
+            (Link::Handshaking { .. }, CoordinatorMessage::Welcome(welcome)) => {
+                self.on_welcome(&welcome, now, out);
             }
             (Link::Up(up), message) => {
-                up.last_heard = now;
-                self.heard(message, now, out);
+                up.last_received = now;
+                self.on_session_message(message, now, out);
             }
-            (Link::Greeting { .. }, _) => self.disconnect(out),
+            (Link::Handshaking { .. }, _) => self.disconnect(out),
             (Link::Down { .. } | Link::Opening | Link::Closing | Link::Stopped, _) => {}
         }
     }
 
-    fn welcomed(&mut self, welcome: &Welcome, now: Time, out: &mut Vec<Effect>) {
+    fn on_welcome(&mut self, welcome: &Welcome, now: Time, out: &mut Vec<Effect>) {
         self.link = Link::Up(Up::new(welcome, now));
-        self.reconnect.stands();
-        self.away_since = None;
+        self.reconnect.reset();
+        self.disconnected_since = None;
         self.contact = Contact::Expected;
         self.ttl = welcome.assignment_ttl;
         if self.epoch.is_some_and(|known| known != welcome.epoch) {
             self.retained.resend_acked();
         }
         self.epoch = Some(welcome.epoch);
-        match (welcome.sync, self.held.reported()) {
+        match (welcome.sync, self.assignment.reported()) {
             (Sync::Resume, Some(applied)) => self.acknowledge(applied, out),
-            (Sync::Resume, None) => self.need_snapshot(out),
-            (Sync::Snapshot, _) => self.held.await_snapshot(),
+            (Sync::Resume, None) => self.request_snapshot(out),
+            (Sync::Snapshot, _) => self.assignment.await_snapshot(),
         }
-        self.summarise(0, &[], now, out);
+        self.send_summary(0, &[], now, out);
     }
 
-    fn heard(&mut self, message: CoordinatorMessage, now: Time, out: &mut Vec<Effect>) {
+    fn on_session_message(
+        &mut self,
+        message: CoordinatorMessage,
+        now: Time,
+        out: &mut Vec<Effect>,
+    ) {
         match message {
             CoordinatorMessage::Welcome(_) => self.disconnect(out),
             CoordinatorMessage::SnapshotBegin { position, monitors } => {
-                self.held.begin(position, monitors);
+                self.assignment.begin(position, monitors);
             }
             CoordinatorMessage::SnapshotPart(monitors) => {
-                if self.held.part(monitors) == Err(Misfit) {
-                    self.need_snapshot(out);
+                if self.assignment.part(monitors) == Err(Mismatch) {
+                    self.request_snapshot(out);
                 }
             }
             CoordinatorMessage::SnapshotEnd => {
-                let change = self.held.end().map(Some);
-                self.changed(change, now, out);
+                let change = self.assignment.end().map(Some);
+                self.on_assignment_change(change, now, out);
             }
             CoordinatorMessage::Delta(delta) => {
-                let change = self.held.delta(delta);
-                self.changed(change, now, out);
+                let change = self.assignment.delta(delta);
+                self.on_assignment_change(change, now, out);
             }
             CoordinatorMessage::CheckNow(ask) => {
-                let action = self.waiting.take(ask, &self.held, now);
+                let action = self.deferred.submit(ask, &self.assignment, now);
                 self.run(action, out);
             }
             CoordinatorMessage::Ack(ack) => self.acked(&ack, now, out),
             CoordinatorMessage::Pulse { .. } => {}
             CoordinatorMessage::AskSummary { ask, monitors } => {
-                self.summarise(ask, &monitors, now, out);
+                self.send_summary(ask, &monitors, now, out);
             }
-            CoordinatorMessage::GoAway { window, why: reason } => self.go_away(window, reason, out),
+            CoordinatorMessage::GoAway {
+                window,
+                why: reason,
+            } => self.go_away(window, reason, out),
         }
     }
 
-    fn changed(
+    fn on_assignment_change(
         &mut self,
-        change: Result<Option<Change>, Misfit>,
+        change: Result<Option<Change>, Mismatch>,
         now: Time,
         out: &mut Vec<Effect>,
     ) {
         match change {
-            Err(Misfit) => self.need_snapshot(out),
+            Err(Mismatch) => self.request_snapshot(out),
             Ok(None) => {}
             Ok(Some(change)) => {
                 self.summaries.forget(&change.removes);
                 out.push(Effect::Apply(change));
-                let ready = self.waiting.ready(&self.held, now);
+                let ready = self.deferred.ready(&self.assignment, now);
                 self.run(ready, out);
             }
         }
     }
 
-    fn run(&self, action: impl IntoIterator<Item = Asked>, out: &mut Vec<Effect>) {
+    fn run(&self, action: impl IntoIterator<Item = RequestAction>, out: &mut Vec<Effect>) {
         for action in action {
             match action {
-                Asked::Run(run) => out.push(Effect::Run(run)),
-                Asked::Refuse { nonce, reason } => {
+                RequestAction::Run(run) => out.push(Effect::Run(run)),
+                RequestAction::Reject { nonce, reason } => {
                     let answer = Err(reason);
                     self.send(AgentMessage::Answer { nonce, answer }, out);
                 }
@@ -160,25 +168,38 @@ impl AgentEnd {
     #[doc(hidden)]
     #[must_use]
     pub fn room_for_rejects(&self) -> usize {
-        self.held.room_for_rejects()
+        self.assignment.room_for_rejects()
     }
 
     pub(super) fn acknowledge(&self, applied: Position, out: &mut Vec<Effect>) {
-        let rejects = self.held.rejects();
+        let rejects = self.assignment.rejects();
         self.send(AgentMessage::AssignmentAck { applied, rejects }, out);
     }
 
-    fn need_snapshot(&mut self, out: &mut Vec<Effect>) {
-        self.held.await_snapshot();
+    fn request_snapshot(&mut self, out: &mut Vec<Effect>) {
+        self.assignment.await_snapshot();
         self.send(AgentMessage::AskSnapshot, out);
     }
 
-    fn summarise(&self, request_id: u64, monitors: &[MonitorId], now: Time, out: &mut Vec<Effect>) {
+    fn send_summary(
+        &self,
+        request_id: u64,
+        monitors: &[MonitorId],
+        now: Time,
+        out: &mut Vec<Effect>,
+    ) {
         let mut rest = self.summaries.entries(monitors, now).into_iter();
         loop {
             let entries = rest.by_ref().take(SUMMARY_MAX).collect();
             let last = rest.len() == 0;
-            self.send(AgentMessage::Summary { entries, last, ask: request_id }, out);
+            self.send(
+                AgentMessage::Summary {
+                    entries,
+                    last,
+                    ask: request_id,
+                },
+                out,
+            );
             if last {
                 return;
             }
@@ -189,14 +210,14 @@ impl AgentEnd {
         match reason {
             Leave::Drain => {
                 if let Link::Up(up) = &mut self.link {
-                    up.leaves_within = Some(window);
+                    up.drain_window = Some(window);
                     up.urgent = true;
                 }
             }
             Leave::Replaced | Leave::Revoked => {
                 self.link = Link::Stopped;
                 self.contact = Contact::Rejected;
-                self.lapse(out);
+                self.expire_assignment(out);
                 out.push(Effect::Disconnect);
                 out.push(Effect::Stop(reason));
             }
@@ -204,44 +225,48 @@ impl AgentEnd {
     }
 
     /// Handles reconnects, timeouts, keepalives, batching delays and assignment expiry.
-    pub(super) fn due(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn run_timers(&mut self, now: Time, out: &mut Vec<Effect>) {
         match &mut self.link {
             Link::Down { retry_at } if *retry_at <= now => {
                 self.link = Link::Opening;
                 out.push(Effect::Connect);
             }
-            Link::Greeting { since } if now.since(*since) >= WELCOME_WAIT => self.disconnect(out),
-            Link::Up(up) if up.silent_at() <= now => self.disconnect(out),
+            Link::Handshaking { since } if now.since(*since) >= WELCOME_WAIT => {
+                self.disconnect(out)
+            }
+            Link::Up(up) if up.idle_deadline() <= now => self.disconnect(out),
             Link::Up(up) => {
-                let keepalive_due = up.pulse_due(now);
+                let keepalive_due = up.keepalive_due(now);
                 if keepalive_due {
-                    self.pulse(now, out);
+                    self.send_keepalive(now, out);
                 }
                 self.flush(now, out);
-                self.fill_back(now, out);
+                self.drive_backfill(now, out);
             }
-            Link::Down { .. } | Link::Opening | Link::Greeting { .. } | Link::Closing => {}
+            Link::Down { .. } | Link::Opening | Link::Handshaking { .. } | Link::Closing => {}
             Link::Stopped => {}
         }
-        let expired = self.away_since.is_some_and(|at| now.since(at) >= self.ttl);
-        if expired && self.held.position().is_some() {
-            self.lapse(out);
+        let expired = self
+            .disconnected_since
+            .is_some_and(|at| now.since(at) >= self.ttl);
+        if expired && self.assignment.position().is_some() {
+            self.expire_assignment(out);
         }
     }
 
     /// Stops all checks.
-    pub(super) fn lapse(&mut self, out: &mut Vec<Effect>) {
-        let change = self.held.lapse();
+    pub(super) fn expire_assignment(&mut self, out: &mut Vec<Effect>) {
+        let change = self.assignment.expire();
         self.summaries.forget(&change.removes);
         out.push(Effect::Apply(change));
     }
 
-    fn pulse(&self, now: Time, out: &mut Vec<Effect>) {
+    fn send_keepalive(&self, now: Time, out: &mut Vec<Effect>) {
         let unacked = self.retained.unacked() as u64;
         self.send(
             AgentMessage::Pulse(Pulse {
                 clock: now,
-                have: self.held.reported(),
+                have: self.assignment.reported(),
                 health: Health {
                     unacked,
                     ..Health::default()

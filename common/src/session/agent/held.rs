@@ -25,7 +25,7 @@ const RESTORED: Position = Position {
 
 /// A snapshot or delta is inconsistent with the agent's state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Misfit;
+pub(super) struct Mismatch;
 
 /// A change of the assigned monitors, to be applied atomically.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -58,7 +58,7 @@ pub struct Upsert {
 
 /// The current assignment, and any snapshot that is being received.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct AssignmentState {
     limit: usize,
     position: Option<Position>,
     monitors: BTreeMap<MonitorId, Assigned>,
@@ -76,7 +76,7 @@ struct Staged {
     monitors: Vec<Assigned>,
 }
 
-impl Held {
+impl AssignmentState {
     pub(super) const fn new(limit: usize) -> Self {
         Self {
             limit,
@@ -160,8 +160,8 @@ impl Held {
         });
     }
 
-    pub(super) fn part(&mut self, monitors: Vec<Assigned>) -> Result<(), Misfit> {
-        let staged = self.staged.as_mut().ok_or(Misfit)?;
+    pub(super) fn part(&mut self, monitors: Vec<Assigned>) -> Result<(), Mismatch> {
+        let staged = self.staged.as_mut().ok_or(Mismatch)?;
         for item in monitors {
             // An unchanged monitor keeps the specification that it shares with the scheduler.
             let current = self.monitors.get(&item.monitor());
@@ -170,18 +170,18 @@ impl Held {
         }
         if staged.monitors.len() > staged.expected {
             self.staged = None;
-            return Err(Misfit);
+            return Err(Mismatch);
         }
         Ok(())
     }
 
     /// Activates the staged snapshot if it has the announced size and digest.
-    pub(super) fn end(&mut self) -> Result<Change, Misfit> {
-        let staged = self.staged.take().ok_or(Misfit)?;
+    pub(super) fn end(&mut self) -> Result<Change, Mismatch> {
+        let staged = self.staged.take().ok_or(Mismatch)?;
         let as_announced = staged.monitors.len() == staged.expected
             && digest(&staged.monitors) == staged.position.digest;
         if !as_announced {
-            return Err(Misfit);
+            return Err(Mismatch);
         }
         self.awaits_snapshot = false;
         self.position = Some(staged.position);
@@ -203,16 +203,16 @@ impl Held {
 
     /// Applies a delta that follows the current revision. Returns `None` while a snapshot is
     /// pending.
-    pub(super) fn delta(&mut self, delta: Delta) -> Result<Option<Change>, Misfit> {
+    pub(super) fn delta(&mut self, delta: Delta) -> Result<Option<Change>, Mismatch> {
         if self.awaits_snapshot {
             return Ok(None);
         }
-        let current = self.position.ok_or(Misfit)?;
+        let current = self.position.ok_or(Mismatch)?;
         let follows = current.scope == delta.position.scope
             && current.epoch == delta.position.epoch
             && current.revision == delta.prev_revision;
         if !follows || self.digest_after(&delta, current) != delta.position.digest {
-            return Err(Misfit);
+            return Err(Mismatch);
         }
         self.position = Some(delta.position);
         let mut change = self.empty_change();
@@ -236,7 +236,7 @@ impl Held {
     }
 
     /// Clears the assignment.
-    pub(super) fn lapse(&mut self) -> Change {
+    pub(super) fn expire(&mut self) -> Change {
         self.position = None;
         self.excess.clear();
         self.rejected.clear();

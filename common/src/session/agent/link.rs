@@ -17,7 +17,7 @@ pub(super) enum Link {
         retry_at: Time,
     },
     Opening,
-    Greeting {
+    Handshaking {
         since: Time,
     },
     Up(Up),
@@ -31,16 +31,16 @@ pub(super) enum Link {
 pub(super) struct Up {
     pub(super) session: SessionId,
     pub(super) credits: usize,
-    pub(super) last_heard: Time,
+    pub(super) last_received: Time,
     /// Whether pending results must be sent without a batching delay.
     pub(super) urgent: bool,
     /// The deadline for sending pending results.
     pub(super) flush_at: Option<Time>,
     pub(super) backfill: Backfill,
     /// Set while the coordinator is draining: the window in which to reconnect.
-    pub(super) leaves_within: Option<Duration>,
+    pub(super) drain_window: Option<Duration>,
     period: Duration,
-    next_pulse: Time,
+    next_keepalive: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,13 +54,13 @@ impl Link {
     pub(super) fn next_wake(&self) -> Option<Time> {
         match self {
             Self::Down { retry_at } => Some(*retry_at),
-            Self::Greeting { since } => Some(*since + WELCOME_WAIT),
+            Self::Handshaking { since } => Some(*since + WELCOME_WAIT),
             Self::Up(up) => {
                 let retry = match up.backfill {
                     Backfill::Failed { retry_at } => Some(retry_at),
                     Backfill::Idle | Backfill::Open { .. } => None,
                 };
-                let deadline = up.next_pulse.min(up.silent_at());
+                let deadline = up.next_keepalive.min(up.idle_deadline());
                 up.flush_at.into_iter().chain(retry).chain([deadline]).min()
             }
             Self::Opening | Self::Closing | Self::Stopped => None,
@@ -73,26 +73,26 @@ impl Up {
         Self {
             session: welcome.session,
             credits: usize::try_from(welcome.credits).unwrap_or(usize::MAX),
-            last_heard: now,
+            last_received: now,
             urgent: false,
             flush_at: None,
             backfill: Backfill::Idle,
-            leaves_within: None,
+            drain_window: None,
             period: welcome.pulse,
-            next_pulse: now + welcome.pulse,
+            next_keepalive: now + welcome.pulse,
         }
     }
 
     /// When the session times out unless a message arrives.
-    pub(super) fn silent_at(&self) -> Time {
-        self.last_heard + self.period * PULSES_MISSED
+    pub(super) fn idle_deadline(&self) -> Time {
+        self.last_received + self.period * PULSES_MISSED
     }
 
     /// Returns whether a keepalive is due, and if so schedules the next.
-    pub(super) fn pulse_due(&mut self, now: Time) -> bool {
-        let due = self.next_pulse <= now;
+    pub(super) fn keepalive_due(&mut self, now: Time) -> bool {
+        let due = self.next_keepalive <= now;
         if due {
-            self.next_pulse = now + self.period;
+            self.next_keepalive = now + self.period;
         }
         due
     }

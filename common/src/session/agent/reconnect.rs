@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 /// The upper limit of the first delay.
-const FIRST: Duration = Duration::from_secs(1);
-const LONGEST: Duration = Duration::from_secs(2);
+const BACKOFF_INITIAL: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// The minimum delay after a rejection, which an operator must fix. Jitter adds up to the same
 /// amount.
-const REFUSED: Duration = Duration::from_secs(15);
+const REJECTED_BACKOFF: Duration = Duration::from_secs(15);
 
 /// Counts the attempts since the last established session.
 #[derive(Debug, Default)]
@@ -20,18 +20,18 @@ pub(super) struct Reconnect {
 }
 
 impl Reconnect {
-    pub(super) fn stands(&mut self) {
+    pub(super) fn reset(&mut self) {
         self.attempts = 0;
     }
 
     /// The wait before the next attempt; `jitter` is a random fraction in `0.0..1.0`.
-    pub(super) fn wait(&mut self, refused: bool, jitter: f64) -> Duration {
+    pub(super) fn next_delay(&mut self, refused: bool, jitter: f64) -> Duration {
         if refused {
-            return REFUSED + fraction_of(REFUSED, jitter);
+            return REJECTED_BACKOFF + fraction_of(REJECTED_BACKOFF, jitter);
         }
-        let bound = FIRST
+        let bound = BACKOFF_INITIAL
             .saturating_mul(1 << self.attempts.min(10))
-            .min(LONGEST);
+            .min(BACKOFF_MAX);
         self.attempts = self.attempts.saturating_add(1);
         fraction_of(bound, jitter)
     }

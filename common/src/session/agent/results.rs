@@ -26,7 +26,7 @@ impl AgentEnd {
     }
 
     pub(super) fn missed(&mut self, gap: Gap, now: Time) {
-        self.retained.note_gap(gap);
+        self.retained.record_gap(gap);
         if let Link::Up(up) = &mut self.link {
             up.flush_by(now + BATCH_WAIT);
         }
@@ -34,10 +34,10 @@ impl AgentEnd {
 
     pub(super) fn produced(&mut self, result: CheckResult, now: Time, out: &mut Vec<Effect>) {
         // Discard the result if its monitor was unassigned during the check.
-        let Some(assigned) = self.held.get(result.monitor) else {
+        let Some(assigned) = self.assignment.get(result.monitor) else {
             return;
         };
-        let urgency = self.summaries.note(&result);
+        let urgency = self.summaries.record(&result);
         let wait = match (urgency, assigned) {
             (Urgency::Steady, Assigned::Known(it)) => {
                 (it.interval / 4).clamp(BATCH_WAIT, STEADY_WAIT)
@@ -76,7 +76,7 @@ impl AgentEnd {
             let gaps = self.retained.send_gaps();
             out.extend(gaps.into_iter().map(|g| Effect::Send(AgentMessage::Gap(g))));
         }
-        let credits = up.credits.min(self.retained.most_in_flight());
+        let credits = up.credits.min(self.retained.max_in_flight());
         loop {
             let queue = &mut self.retained.live;
             let room = credits.saturating_sub(queue.in_flight()).min(BATCH_MAX);
@@ -112,7 +112,7 @@ impl AgentEnd {
             return;
         };
         *credits = usize::try_from(ack.credits).unwrap_or(usize::MAX);
-        if self.retained.ack_old(ack, now).is_err() {
+        if self.retained.ack_backlog(ack, now).is_err() {
             self.disconnect(out);
         }
     }
@@ -121,18 +121,18 @@ impl AgentEnd {
         if let Link::Up(up) = &mut self.link
             && matches!(up.backfill, Backfill::Open { .. })
         {
-            self.retained.old.reset();
+            self.retained.backlog.reset();
             let retry_at = now + BACKFILL_RETRY + fraction_of(BACKFILL_RETRY, jitter);
             up.backfill = Backfill::Failed { retry_at };
         }
     }
 
-    pub(super) fn fill_back(&mut self, now: Time, out: &mut Vec<Effect>) {
+    pub(super) fn drive_backfill(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Link::Up(up) = &mut self.link else {
             return;
         };
-        let max_in_flight = self.retained.most_in_flight();
-        let backlog = &mut self.retained.old;
+        let max_in_flight = self.retained.max_in_flight();
+        let backlog = &mut self.retained.backlog;
         match up.backfill {
             Backfill::Idle if !backlog.is_empty() => {}
             Backfill::Failed { retry_at } if retry_at <= now => {}
@@ -141,18 +141,20 @@ impl AgentEnd {
                 out.push(Effect::CloseBackfill);
                 return;
             }
-            Backfill::Open { credits } => return send_back(backlog, credits.min(max_in_flight), now, out),
+            Backfill::Open { credits } => {
+                return send_backfill(backlog, credits.min(max_in_flight), now, out);
+            }
             Backfill::Idle | Backfill::Failed { .. } => return,
         }
         backlog.reset();
         let credits = up.credits;
         up.backfill = Backfill::Open { credits };
         out.push(Effect::OpenBackfill(up.session));
-        send_back(backlog, credits.min(max_in_flight), now, out);
+        send_backfill(backlog, credits.min(max_in_flight), now, out);
     }
 }
 
-fn send_back(backlog: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Effect>) {
+fn send_backfill(backlog: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Effect>) {
     loop {
         let room = credits.saturating_sub(backlog.in_flight()).min(BATCH_MAX);
         let Some((first_seq, results)) = backlog.send(room) else {

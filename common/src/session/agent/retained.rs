@@ -36,7 +36,7 @@ impl Limits {
 /// How long acked results are kept.
 pub const KEEP_ACKED: Duration = Duration::from_secs(5 * 60);
 /// Shedding scans the whole buffer, so it frees `1 / SHED_DIVISOR` of the limit each time.
-const SHED_PART: usize = 16;
+const SHED_DIVISOR: usize = 16;
 
 /// Buffered results and unreported gaps.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(super) struct Retained {
     /// Results from the current session, for the session stream.
     pub(super) live: ResultQueue,
     /// Results from before the current session, for the Backfill stream.
-    pub(super) old: ResultQueue,
+    pub(super) backlog: ResultQueue,
     acked: VecDeque<AckedResult>,
     bytes: usize,
     gaps: BTreeMap<(MonitorId, GapReason), Gap>,
@@ -60,7 +60,7 @@ impl Retained {
         Self {
             limits,
             live: ResultQueue::new(),
-            old: ResultQueue::new(),
+            backlog: ResultQueue::new(),
             acked: VecDeque::new(),
             bytes: 0,
             gaps: BTreeMap::new(),
@@ -76,18 +76,18 @@ impl Retained {
 
     /// How many results are not acked.
     pub(super) fn unacked(&self) -> usize {
-        self.live.len() + self.old.len()
+        self.live.len() + self.backlog.len()
     }
 
     /// The limit per stream. Results in flight cannot be dropped, so both streams together must
     /// stay well below the buffer limit.
-    pub(super) const fn most_in_flight(&self) -> usize {
+    pub(super) const fn max_in_flight(&self) -> usize {
         self.limits.count / 4
     }
 
     /// The backlog statistics for Hello.
     pub(super) fn waiting(&self, now: Time) -> Waiting {
-        let oldest = self.old.oldest().or_else(|| self.live.oldest());
+        let oldest = self.backlog.oldest().or_else(|| self.live.oldest());
         Waiting {
             results: self.unacked() as u64,
             bytes: self.bytes as u64,
@@ -103,16 +103,16 @@ impl Retained {
         if in_session {
             self.live.push(result);
         } else {
-            self.old.push(result);
+            self.backlog.push(result);
         }
         self.forget_acked(now);
-        if self.is_over(0) {
+        if self.exceeds_limits(0) {
             self.shed();
         }
     }
 
     /// Records a gap, merging it with a pending one of the same monitor and reason.
-    pub(super) fn note_gap(&mut self, gap: Gap) {
+    pub(super) fn record_gap(&mut self, gap: Gap) {
         let key = (gap.monitor, gap.why);
         match self.gaps.get_mut(&key) {
             Some(known) => {
@@ -150,35 +150,35 @@ impl Retained {
     }
 
     /// Applies an acknowledgment from the Backfill stream.
-    pub(super) fn ack_old(&mut self, ack: &Ack, now: Time) -> Result<(), NeverSent> {
+    pub(super) fn ack_backlog(&mut self, ack: &Ack, now: Time) -> Result<(), NeverSent> {
         let (acked, bytes) = (&mut self.acked, &mut self.bytes);
         let settle = |result, refused| settle(acked, bytes, result, refused, now);
-        self.old.ack(ack, settle)?;
+        self.backlog.ack(ack, settle)?;
         self.forget_acked(now);
         Ok(())
     }
 
     /// Queues all unacknowledged results for Backfill.
     pub(super) fn disconnected(&mut self) {
-        self.old.reset();
+        self.backlog.reset();
         for result in self.live.take_all() {
-            self.old.push(result);
+            self.backlog.push(result);
         }
         for (_, gap) in std::mem::take(&mut self.gaps_sent) {
-            self.note_gap(gap);
+            self.record_gap(gap);
         }
     }
 
     /// Requeues acknowledged results after an epoch change, because the store may have lost them.
     pub(super) fn resend_acked(&mut self) {
         let acked = std::mem::take(&mut self.acked);
-        self.old
+        self.backlog
             .prepend(acked.into_iter().map(AckedResult::into_result));
     }
 
     fn forget_acked(&mut self, now: Time) {
         while let Some(oldest) = self.acked.front() {
-            if now.since(oldest.acked_at) < KEEP_ACKED && !self.is_over(0) {
+            if now.since(oldest.acked_at) < KEEP_ACKED && !self.exceeds_limits(0) {
                 break;
             }
             if let Some(oldest) = self.acked.pop_front() {
@@ -187,21 +187,21 @@ impl Retained {
         }
     }
 
-    fn is_over(&self, headroom_steps: usize) -> bool {
+    fn exceeds_limits(&self, headroom_steps: usize) -> bool {
         let count = self.unacked() + self.acked.len();
-        count > self.limits.count - self.limits.count / SHED_PART * headroom_steps
-            || self.bytes > self.limits.bytes - self.limits.bytes / SHED_PART * headroom_steps
+        count > self.limits.count - self.limits.count / SHED_DIVISOR * headroom_steps
+            || self.bytes > self.limits.bytes - self.limits.bytes / SHED_DIVISOR * headroom_steps
     }
 
     /// Drops unsent results until there is headroom: the oldest successes first, then the others.
     fn shed(&mut self) {
-        let batch_size = (self.limits.count / SHED_PART).max(1);
+        let batch_size = (self.limits.count / SHED_DIVISOR).max(1);
         let success = |result: &CheckResult| result.outcome.kind() == OutcomeKind::Up;
-        while self.is_over(1) {
+        while self.exceeds_limits(1) {
             let mut evicted = Vec::new();
             let mut left = batch_size;
             for drop_successes in [true, false] {
-                for queue in [&mut self.old, &mut self.live] {
+                for queue in [&mut self.backlog, &mut self.live] {
                     left -= queue.shed(left, |r| success(r) == drop_successes, |r| evicted.push(r));
                 }
                 if left < batch_size {
@@ -214,7 +214,7 @@ impl Retained {
             for result in evicted {
                 self.bytes -= weight(&result);
                 self.dropped += 1;
-                self.note_gap(lost(&result));
+                self.record_gap(overflow_gap(&result));
             }
         }
     }
@@ -236,7 +236,7 @@ fn settle(
     }
 }
 
-fn lost(result: &CheckResult) -> Gap {
+fn overflow_gap(result: &CheckResult) -> Gap {
     let at = match result.run {
         Run::Slot(slot) => slot,
         Run::Asked { .. } => result.started,

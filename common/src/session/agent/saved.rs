@@ -56,8 +56,8 @@ impl AgentEnd {
     #[must_use]
     pub fn assignment_to_save(&self, now: Time) -> Option<SavedAssignment> {
         self.has_assignment_to_save().then(|| SavedAssignment {
-            monitors: self.held.known().cloned().collect(),
-            last_contact: self.away_since.unwrap_or(now),
+            monitors: self.assignment.known().cloned().collect(),
+            last_contact: self.disconnected_since.unwrap_or(now),
             ttl: self.ttl,
         })
     }
@@ -65,12 +65,12 @@ impl AgentEnd {
     /// The unacknowledged results, oldest first.
     #[must_use]
     pub fn results_to_save(&self) -> Vec<CheckResult> {
-        let (old, live) = (&self.retained.old, &self.retained.live);
+        let (old, live) = (&self.retained.backlog, &self.retained.live);
         old.iter().chain(live.iter()).cloned().collect()
     }
 
     pub(super) fn has_assignment_to_save(&self) -> bool {
-        self.held.position().is_some() && self.contact != Contact::Rejected
+        self.assignment.position().is_some() && self.contact != Contact::Rejected
     }
 
     pub(super) fn restore(&mut self, saved: Saved, now: Time) {
@@ -87,20 +87,20 @@ impl AgentEnd {
         match self.contact {
             Contact::Rejected => {
                 self.fallback = None;
-                if self.held.is_restored() {
-                    self.lapse(out);
+                if self.assignment.is_restored() {
+                    self.expire_assignment(out);
                 }
             }
-            Contact::Expected | Contact::Failed if self.held.position().is_some() => {
+            Contact::Expected | Contact::Failed if self.assignment.position().is_some() => {
                 self.fallback = None;
             }
             Contact::Expected => {}
             Contact::Failed => {
                 let saved = self.fallback.take();
                 if let Some(saved) = saved.filter(|saved| !saved.is_expired(now)) {
-                    self.away_since = Some(saved.last_contact.min(now));
+                    self.disconnected_since = Some(saved.last_contact.min(now));
                     self.ttl = saved.ttl;
-                    out.push(Effect::Apply(self.held.restore(saved.monitors)));
+                    out.push(Effect::Apply(self.assignment.restore(saved.monitors)));
                 }
             }
         }

@@ -14,16 +14,16 @@ use crate::vote::SummaryEntry;
 /// The state of all votes of an agent.
 #[derive(Debug, Default)]
 pub(super) struct Summaries {
-    known: BTreeMap<MonitorId, Known>,
+    by_monitor: BTreeMap<MonitorId, MonitorSummary>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct MonitorSummary {
     meaning: Meaning,
     last: (OutcomeKind, Option<ReasonCode>),
     /// The number of consecutive Up results.
     ups: u16,
-    newest: Option<Newest>,
+    newest: Option<Streak>,
 }
 
 /// How soon the coordinator needs a result.
@@ -38,7 +38,7 @@ pub(super) enum Urgency {
 
 /// The latest conclusive result, and its streak of failures or successes.
 #[derive(Debug)]
-struct Newest {
+struct Streak {
     outcome: CompactOutcome,
     started: Time,
     run_length: u32,
@@ -48,17 +48,20 @@ struct Newest {
 
 impl Summaries {
     /// Records a result.
-    pub(super) fn note(&mut self, result: &CheckResult) -> Urgency {
+    pub(super) fn record(&mut self, result: &CheckResult) -> Urgency {
         let outcome = (
             result.outcome.kind(),
             result.outcome.reason().map(|r| r.code),
         );
-        let summary = self.known.entry(result.monitor).or_insert(Known {
-            meaning: result.meaning,
-            last: (OutcomeKind::Up, None),
-            ups: 0,
-            newest: None,
-        });
+        let summary = self
+            .by_monitor
+            .entry(result.monitor)
+            .or_insert(MonitorSummary {
+                meaning: result.meaning,
+                last: (OutcomeKind::Up, None),
+                ups: 0,
+                newest: None,
+            });
         if summary.meaning != result.meaning {
             summary.meaning = result.meaning;
             summary.ups = 0;
@@ -67,7 +70,7 @@ impl Summaries {
         let changed = summary.last != outcome;
         summary.last = outcome;
         if result.outcome.is_conclusive() {
-            summary.count(result);
+            summary.extend_streak(result);
         }
         summary.ups = match result.outcome {
             Outcome::Up => summary.ups.saturating_add(1),
@@ -83,26 +86,26 @@ impl Summaries {
     /// Removes monitors that are no longer assigned.
     pub(super) fn forget(&mut self, monitors: &[MonitorId]) {
         for monitor in monitors {
-            self.known.remove(monitor);
+            self.by_monitor.remove(monitor);
         }
     }
 
     /// The summaries of `monitors`, or of all monitors if it is empty.
     pub(super) fn entries(&self, monitors: &[MonitorId], now: Time) -> Vec<SummaryEntry> {
         if monitors.is_empty() {
-            let all = self.known.iter();
+            let all = self.by_monitor.iter();
             return all
                 .filter_map(|(&id, summary)| summary.entry(id, now))
                 .collect();
         }
         let requested = monitors.iter();
         requested
-            .filter_map(|&id| self.known.get(&id)?.entry(id, now))
+            .filter_map(|&id| self.by_monitor.get(&id)?.entry(id, now))
             .collect()
     }
 }
 
-impl Known {
+impl MonitorSummary {
     /// Leaving the degraded state takes two results. A recovery takes the monitor's `successes`, of
     /// which the agent knows only the maximum.
     fn is_steady(&self) -> bool {
@@ -113,10 +116,10 @@ impl Known {
         self.ups > if has_failed { u8::MAX.into() } else { 2 }
     }
 
-    fn count(&mut self, result: &CheckResult) {
+    fn extend_streak(&mut self, result: &CheckResult) {
         let started = result.started;
         let Some(newest) = &mut self.newest else {
-            self.newest = Some(Newest {
+            self.newest = Some(Streak {
                 outcome: CompactOutcome::new(result.outcome.clone()),
                 started,
                 run_length: 1,

@@ -74,7 +74,7 @@ impl Judge {
             result.agent = self.agent;
             result.started = sent_at - sent.since(result.started);
             let why = if accepts(result.monitor) {
-                self.why_not(result, now)
+                self.rejection_reason(result, now)
             } else {
                 Some(RefusedWhy::MonitorGone)
             };
@@ -85,7 +85,7 @@ impl Judge {
         results
     }
 
-    fn why_not(&self, result: &CheckResult, now: Time) -> Option<RefusedWhy> {
+    fn rejection_reason(&self, result: &CheckResult, now: Time) -> Option<RefusedWhy> {
         if now.since(result.started) > KEPT_FOR {
             return Some(RefusedWhy::TooOld);
         }

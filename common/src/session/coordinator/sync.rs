@@ -11,7 +11,7 @@ pub const SNAPSHOT_PART: usize = 64;
 pub(super) const REMOVES_MAX: usize = 50_000;
 /// The number of consecutive outdated keepalives after which a delta counts as lost. A single one
 /// may have crossed the delta in transit.
-const PULSES_BEHIND: u32 = 2;
+const STALE_KEEPALIVES_MAX: u32 = 2;
 
 /// The state of a snapshot transfer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -19,38 +19,38 @@ pub(super) enum Transfer {
     /// No snapshot is pending.
     Done,
     /// Requested from the fleet owner.
-    Wanted,
+    Requested,
     /// Sent but not acknowledged.
     Sent,
 }
 
 impl CoordinatorEnd {
     /// Requests a snapshot if the position that the agent reports shows a lost change.
-    pub(super) fn compare(&mut self, reported: Option<Position>, out: &mut Vec<Effect>) {
+    pub(super) fn check_position(&mut self, reported: Option<Position>, out: &mut Vec<Effect>) {
         if reported == Some(self.position) {
-            self.behind = 0;
+            self.stale_keepalives = 0;
             self.snapshot = Transfer::Done;
             return;
         }
         let same_revision = reported.is_some_and(|reported| {
             reported.epoch == self.position.epoch && reported.revision == self.position.revision
         });
-        self.behind += 1;
-        let lost = self.behind >= PULSES_BEHIND;
+        self.stale_keepalives += 1;
+        let lost = self.stale_keepalives >= STALE_KEEPALIVES_MAX;
         if lost || (same_revision && self.snapshot == Transfer::Done) {
-            self.want_snapshot(out);
+            self.request_snapshot(out);
         }
     }
 
-    pub(super) fn want_snapshot(&mut self, out: &mut Vec<Effect>) {
-        self.behind = 0;
-        if self.snapshot != Transfer::Wanted {
-            self.snapshot = Transfer::Wanted;
+    pub(super) fn request_snapshot(&mut self, out: &mut Vec<Effect>) {
+        self.stale_keepalives = 0;
+        if self.snapshot != Transfer::Requested {
+            self.snapshot = Transfer::Requested;
             out.push(Effect::WantSnapshot);
         }
     }
 
-    pub(super) fn fetched(&mut self, snapshot: Snapshot, out: &mut Vec<Effect>) {
+    pub(super) fn on_snapshot(&mut self, snapshot: Snapshot, out: &mut Vec<Effect>) {
         let is_older = snapshot.position.epoch == self.position.epoch
             && snapshot.position.revision < self.position.revision;
         if is_older {
@@ -88,7 +88,7 @@ impl CoordinatorEnd {
         }
         let follows = same_epoch && delta.prev_revision == self.position.revision;
         if !follows || delta.upserts.len() > SNAPSHOT_PART || delta.removes.len() > REMOVES_MAX {
-            self.want_snapshot(out);
+            self.request_snapshot(out);
             return;
         }
         self.position = delta.position;

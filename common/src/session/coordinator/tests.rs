@@ -144,7 +144,7 @@ fn a_session_resumes_only_if_epoch_revision_and_digest_agree() {
 }
 
 #[test]
-fn a_digest_that_disagrees_brings_a_snapshot_at_once() {
+fn a_digest_mismatch_triggers_an_immediate_snapshot() {
     let mut bench = Bench::up();
     let wrong = position(10, &held()[..1]);
     assert!(bench.pulse(wrong, at(5)).contains(&Effect::WantSnapshot));
@@ -157,7 +157,7 @@ fn a_digest_that_disagrees_brings_a_snapshot_at_once() {
 }
 
 #[test]
-fn a_lost_delta_heals_at_the_second_pulse() {
+fn a_lost_delta_is_detected_at_the_second_keepalive() {
     let mut bench = Bench::up();
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
@@ -191,7 +191,7 @@ fn a_snapshot_that_a_delta_has_overtaken_is_fetched_again() {
 }
 
 #[test]
-fn a_gap_between_deltas_brings_a_snapshot() {
+fn a_gap_between_deltas_triggers_a_snapshot() {
     let mut bench = Bench::up();
     let after = [assigned(1, 2), assigned(2, 1)];
     let effects = bench.on(Input::Delta(delta(11, &after[..1], &[], &after)), at(1));
@@ -206,7 +206,7 @@ fn a_delta_with_too_many_removals_is_replaced_by_a_snapshot() {
 }
 
 #[test]
-fn a_delta_too_large_for_one_message_goes_as_a_snapshot() {
+fn an_oversized_delta_is_replaced_by_a_snapshot() {
     let many: Vec<_> = (0..=u8::try_from(SNAPSHOT_PART).unwrap())
         .map(|n| assigned(n, 1))
         .collect();
@@ -259,7 +259,7 @@ fn results_get_the_agents_id_and_our_clock() {
 }
 
 #[test]
-fn what_can_never_be_used_is_acked_with_a_reason() {
+fn rejected_results_are_acked_with_a_reason() {
     let mut bench = Bench::up();
     let week_old = at(1) - KEPT_FOR - Duration::from_secs(1);
     let results = vec![
@@ -287,7 +287,7 @@ fn what_can_never_be_used_is_acked_with_a_reason() {
 }
 
 #[test]
-fn a_result_that_cannot_be_read_is_refused_by_its_number() {
+fn an_undecodable_result_is_rejected_by_sequence_number() {
     let mut bench = Bench::up();
     let mut came = batch(
         1,
@@ -307,7 +307,7 @@ fn a_result_that_cannot_be_read_is_refused_by_its_number() {
 }
 
 #[test]
-fn a_step_of_our_clock_loses_no_agent() {
+fn a_coordinator_clock_step_does_not_end_the_session() {
     let mut bench = Bench::up();
     bench.end.clock_stepped(3_600_000);
     assert_eq!(bench.end.next_wake(), Some(at(3605)));
@@ -315,7 +315,7 @@ fn a_step_of_our_clock_loses_no_agent() {
 }
 
 #[test]
-fn a_batch_of_which_nothing_can_be_used_is_acked_all_the_same() {
+fn a_fully_rejected_batch_is_still_acked() {
     let mut bench = Bench::up();
     let effects = bench.results(1, vec![result(9, down(), at(1))], at(1));
     assert_eq!(
@@ -343,7 +343,7 @@ fn acks_are_cumulative_and_wait_for_the_disk() {
 }
 
 #[test]
-fn an_agent_that_sends_beyond_its_credits_is_cut_off() {
+fn exceeding_the_credits_ends_the_session() {
     let mut bench = Bench::up();
     let many = |count: u32| {
         (0..count)
@@ -367,7 +367,7 @@ fn results_out_of_order_end_the_session() {
 }
 
 #[test]
-fn no_result_is_taken_for_a_monitor_that_a_delta_took_away() {
+fn results_of_a_monitor_removed_by_a_delta_are_rejected() {
     let mut bench = Bench::up();
     bench.on(Input::Delta(delta(10, &[], &[1], &held()[1..])), at(1));
     let effects = bench.results(
@@ -379,7 +379,7 @@ fn no_result_is_taken_for_a_monitor_that_a_delta_took_away() {
 }
 
 #[test]
-fn a_summary_of_foreign_monitors_is_not_heard() {
+fn a_summary_of_unassigned_monitors_is_ignored() {
     let entry = |n| SummaryEntry {
         monitor: monitor(n),
         meaning: crate::monitor::Meaning(1),
@@ -418,7 +418,7 @@ fn a_fenced_session_changes_nothing() {
 }
 
 #[test]
-fn a_silent_agent_is_lost_after_three_pulses() {
+fn three_missed_keepalives_end_the_session() {
     let mut bench = Bench::up();
     for now in [5, 10] {
         let effects = bench.on(Input::Tick, at(now));
@@ -431,7 +431,7 @@ fn a_silent_agent_is_lost_after_three_pulses() {
 }
 
 #[test]
-fn a_drain_still_acks_what_came() {
+fn a_draining_session_still_acks_results() {
     let mut bench = Bench::up();
     bench.results(1, vec![result(1, down(), at(1))], at(1));
     let effects = bench.on(Input::Leave(Leave::Drain), at(1));
@@ -440,7 +440,7 @@ fn a_drain_still_acks_what_came() {
 }
 
 #[test]
-fn a_clock_that_is_off_is_marked_once() {
+fn clock_skew_is_reported_once() {
     let mut bench = Bench::up();
     let ahead = |now: i64| {
         AgentMessage::Pulse(Pulse {

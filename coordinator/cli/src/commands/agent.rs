@@ -348,7 +348,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scripts_read_what_is_wrong_with_an_agent() {
+    fn json_includes_the_faults_of_an_agent() {
         let fault = v1::Reason {
             code: "agent_clock".to_owned(),
             text: "the clock is 4s off".to_owned(),
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expired_token_of_agents_is_shown_as_expired_and_since_when() {
+    fn an_expired_agent_token_is_shown_with_its_expiration_date() {
         let token = v1::AgentToken {
             id: "t-1".to_owned(),
             region: "eu-west".to_owned(),

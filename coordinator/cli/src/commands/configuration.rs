@@ -179,7 +179,10 @@ pub(crate) async fn export(
     let text = match format {
         Format::Json => serde_json::to_string_pretty(&document).map_err(|e| e.to_string()),
         Format::Table | Format::Yaml => {
-            let comments = config.omitted.iter().map(|one| format!("# Omitted {one}\n"));
+            let comments = config
+                .omitted
+                .iter()
+                .map(|one| format!("# Omitted {one}\n"));
             let yaml = serde_saphyr::to_string(&document).map_err(|e| e.to_string());
             yaml.map(|yaml| comments.chain([yaml]).collect::<String>())
         }

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_line_goes_on_below_itself() {
+    fn a_long_line_wraps_with_an_indent() {
         let text = "word ".repeat(30);
         let line = Line::new("store", "warn", text.trim(), "do something about it");
         let said = said(&line);
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_way_cannot_explain_is_held_against_a_clock() {
+    fn round_trip_time_does_not_count_as_clock_skew() {
         let at = Time::from_secs;
         let level = |remote, asked, answered| clocks(at(remote), at(asked), at(answered)).level;
         assert_eq!(level(105, 100, 110), "ok");

@@ -428,7 +428,9 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
         }
         Format::Table => output::table(
             ["NAME…", "STATUS", "SCHEDULE…", "LAST PING", "NEXT PING"],
-            all.iter().map(|heartbeat| show::row(heartbeat, now)).collect(),
+            all.iter()
+                .map(|heartbeat| show::row(heartbeat, now))
+                .collect(),
         ),
     }
     Ok(exit::DONE)

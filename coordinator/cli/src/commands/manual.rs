@@ -117,7 +117,10 @@ fn add(command: &Command, daemon_names: &[String], pages: &mut Vec<Page>) -> io:
     {
         let subcommand_name = format!("{name}-{}", subcommand.get_name());
         if clashes(&subcommand_name) {
-            let (listed, corrected) = (roff(&subcommand_name), roff(&format!("{subcommand_name}{COMMAND}")));
+            let (listed, corrected) = (
+                roff(&subcommand_name),
+                roff(&format!("{subcommand_name}{COMMAND}")),
+            );
             page.text = page
                 .text
                 .replace(&format!("{listed}(1)"), &format!("{corrected}(1)"));

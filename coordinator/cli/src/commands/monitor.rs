@@ -341,7 +341,12 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         format::span_text(spec.interval.as_ref()),
         spec.regions.join(", ")
     );
-    let code = done_with_warning(format, &text, show::json(&created), created.unheard.as_ref());
+    let code = done_with_warning(
+        format,
+        &text,
+        show::json(&created),
+        created.unheard.as_ref(),
+    );
     args.flags.warn_of_empty_values();
     warn(&created);
     Ok(code)

@@ -239,7 +239,10 @@ impl Settings {
         }
         if self.plan.is_some() {
             let specified = self.update(name).update_mask.unwrap_or_default().paths;
-            let kept = project.overrides.iter().filter(|it| !specified.contains(it));
+            let kept = project
+                .overrides
+                .iter()
+                .filter(|it| !specified.contains(it));
             notes.extend(kept.map(String::as_str).map(flag).map(|flag| {
                 format!(
                     "hint: {flag} still overrides the plan; to use the plan's limit, run \

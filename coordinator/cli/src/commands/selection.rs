@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_of_the_statuses_and_all_of_the_labels_must_fit() {
+    fn any_status_and_all_labels_must_match() {
         let texts = |texts: &[&str]| texts.iter().map(ToString::to_string).collect::<Vec<_>>();
         let status = |name: &str| MonitorStatus::from_str_name(name).map(i32::from);
         let read = |words: &[&str], label: &[&str]| {

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_list_is_cut_and_counted() {
+    fn a_long_list_is_truncated_with_a_count_of_the_rest() {
         let of = |count: u32| v1::Unheard {
             names: (1..=count.min(100)).map(|n| format!("m{n}")).collect(),
             count,

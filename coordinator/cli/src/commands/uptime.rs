@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_before_the_monitor_was_added_has_no_begin() {
+    fn a_period_before_the_monitor_was_added_has_no_start() {
         let since = |length: Duration| {
             let [.., since] = row(
                 &v1::Uptime {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn coverage_is_said_where_it_is_not_all() {
+    fn coverage_is_shown_only_if_partial() {
         let recent = |span: &str, uptime_percent, coverage_percent| v1::RecentUptime {
             span: span.to_owned(),
             uptime_percent,

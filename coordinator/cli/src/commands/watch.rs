@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_one_line_that_says_what_happened() {
+    fn an_event_is_summarized_in_one_line() {
         let said = |kind: &str, data: Value| {
             let event = v1::Event {
                 r#type: kind.to_owned(),

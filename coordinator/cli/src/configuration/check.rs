@@ -306,7 +306,10 @@ fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
 /// The known name that is most similar to `name`, if any is close enough.
 fn nearest(names: &[&'static str], name: &str) -> Option<&'static str> {
     let similarity = |known: &&'static str| (strsim::jaro_winkler(name, known), *known);
-    let best = names.iter().map(similarity).max_by(|a, b| a.0.total_cmp(&b.0))?;
+    let best = names
+        .iter()
+        .map(similarity)
+        .max_by(|a, b| a.0.total_cmp(&b.0))?;
     (best.0 > 0.8).then_some(best.1)
 }
 

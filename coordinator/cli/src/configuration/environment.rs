@@ -43,20 +43,20 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_is_put_in_as_text() {
+    fn a_variable_is_substituted_as_a_string() {
         let expanded = expand("x-${TOKEN}-${TOKEN}", &env).unwrap();
         assert_eq!(expanded.as_deref(), Some("x-a: [b]-a: [b]"));
         assert_eq!(expand("no $variable", &env).unwrap(), None);
     }
 
     #[test]
-    fn two_dollars_are_one() {
+    fn a_double_dollar_escapes_expansion() {
         let expanded = expand("$${TOKEN} and ${TOKEN}", &env).unwrap();
         assert_eq!(expanded.as_deref(), Some("${TOKEN} and a: [b]"));
     }
 
     #[test]
-    fn a_variable_that_is_not_set_is_named() {
+    fn an_unset_variable_is_reported_by_name() {
         let wrong = expand("${MISSING}", &env).unwrap_err();
         assert!(wrong.contains("MISSING"), "{wrong}");
         for text in ["${", "${}", "${A-B}", "${A"] {

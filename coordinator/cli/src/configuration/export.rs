@@ -102,7 +102,8 @@ pub(crate) fn document(configuration: &v1::Configuration) -> Document {
 
 /// Omits a display name that is derived from the ID.
 fn region(region: &v1::Region) -> Document {
-    let is_derived = Region::parse(&region.id).is_ok_and(|id| id.display_name() == region.display_name);
+    let is_derived =
+        Region::parse(&region.id).is_ok_and(|id| id.display_name() == region.display_name);
     object(&region.id, &REGION, Some(region).filter(|_| !is_derived))
 }
 

@@ -87,7 +87,10 @@ pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
         ));
     }
     let mut remaining_bytes = BYTES_MAX;
-    let files = found.paths.iter().map(|path| read(path, &mut remaining_bytes));
+    let files = found
+        .paths
+        .iter()
+        .map(|path| read(path, &mut remaining_bytes));
     Ok(Gathered {
         files: files.collect::<Result<_, _>>()?,
         passed_over: found.passed_over,
@@ -154,7 +157,11 @@ impl Found {
 
 fn is_yaml(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str);
-    extension.is_some_and(|extension| ENDINGS.iter().any(|one| one.eq_ignore_ascii_case(extension)))
+    extension.is_some_and(|extension| {
+        ENDINGS
+            .iter()
+            .any(|one| one.eq_ignore_ascii_case(extension))
+    })
 }
 
 /// Whether a skipped file was probably meant to be read: `monitors.yaml.txt`, as Windows editors
@@ -193,7 +200,11 @@ fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
     let read = source.and_then(|source| source.take(*remaining_bytes + 1).read_to_end(&mut bytes));
     if let Err(error) = read {
         let text = Err(Unreadable::whole(format!("cannot be read: {error}")));
-        return Ok(File { name, folder: directory, text });
+        return Ok(File {
+            name,
+            folder: directory,
+            text,
+        });
     }
     let length = bytes.len() as u64;
     if length > *remaining_bytes {
@@ -213,7 +224,11 @@ fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
         place: Some(error.place()),
         message: error.to_string(),
     });
-    Ok(File { name, folder: directory, text })
+    Ok(File {
+        name,
+        folder: directory,
+        text,
+    })
 }
 
 /// Fails if the file exists. It may be hand-written and hold the only copy of a secret.
@@ -273,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_read_in_order_and_without_what_is_hidden_or_a_copy() {
+    fn a_directory_is_read_in_order_without_hidden_files_or_backups() {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| directory.path().join(name);
         fs::create_dir(at("b")).unwrap();
@@ -302,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_look_meant_are_named() {
+    fn skipped_files_that_look_like_configuration_are_reported() {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| directory.path().join(name);
         fs::write(at("a.yaml"), "").unwrap();
@@ -315,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_without_files_is_refused_and_names_what_looks_meant() {
+    fn a_directory_without_yaml_is_rejected_with_a_hint_about_skipped_files() {
         let directory = tempfile::tempdir().unwrap();
         assert!(gather(&[directory.path().to_owned()]).is_err());
         fs::write(directory.path().join("a.yml.txt"), "").unwrap();
@@ -324,11 +339,14 @@ mod tests {
     }
 
     #[test]
-    fn more_than_fits_is_refused_whatever_the_number_of_files() {
+    fn the_size_limit_applies_to_all_files_combined() {
         let directory = tempfile::tempdir().unwrap();
         let half = vec![b'#'; usize::try_from(BYTES_MAX / 2 + 1).unwrap()];
         fs::write(directory.path().join("a.yaml"), &half).unwrap();
-        assert_eq!(gather(&[directory.path().to_owned()]).unwrap().files.len(), 1);
+        assert_eq!(
+            gather(&[directory.path().to_owned()]).unwrap().files.len(),
+            1
+        );
         fs::write(directory.path().join("b.yaml"), &half).unwrap();
         assert!(gather(&[directory.path().to_owned()]).is_err());
     }

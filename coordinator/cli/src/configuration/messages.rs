@@ -391,7 +391,10 @@ fn pairs(node: &Node, separator: char) -> Vec<(String, String)> {
             let pair = |entry: &Entry| Some((entry.key.clone(), entry.value.text()?.to_owned()));
             entries.iter().filter_map(pair).collect()
         }
-        Value::List(items) => items.iter().flat_map(|item| pairs(item, separator)).collect(),
+        Value::List(items) => items
+            .iter()
+            .flat_map(|item| pairs(item, separator))
+            .collect(),
         Value::Null => Vec::new(),
     }
 }

@@ -265,7 +265,9 @@ impl Problem {
         };
         let (line, column, one) = if self.is_syntax {
             let first = location.line.saturating_sub(CAUSE_WITHIN);
-            (first..=location.line).rev().find_map(|line| found(line, 0))?
+            (first..=location.line)
+                .rev()
+                .find_map(|line| found(line, 0))?
         } else {
             let mut characters = lines.get(location.line.checked_sub(1)?)?.char_indices();
             let (from, _) = characters.nth(location.column.checked_sub(1)?)?;

@@ -102,7 +102,7 @@ monitors:
 }
 
 #[test]
-fn everything_wrong_is_said_with_its_place() {
+fn every_error_is_reported_with_its_location() {
     let said = wrong(
         "channels:
   - {name: hook, webhook: {url: https://x.example}, email: {to: [a@b.c]}}
@@ -144,7 +144,7 @@ routes: x
 }
 
 #[test]
-fn problems_of_all_files_are_said_at_once() {
+fn errors_of_all_files_are_reported_together() {
     let read = texts(&[
         (
             "a.yaml",
@@ -166,7 +166,7 @@ fn problems_of_all_files_are_said_at_once() {
 }
 
 #[test]
-fn what_the_coordinator_finds_is_led_back_to_its_place() {
+fn coordinator_errors_are_mapped_to_source_locations() {
     let mut read = texts(&[(
         "a.yaml",
         "monitors:
@@ -212,7 +212,7 @@ routes:
 }
 
 #[test]
-fn what_only_follows_is_not_said() {
+fn cascading_errors_are_suppressed() {
     let mut read = texts(&[("a.yaml", "monitors:\n  - {name: api, htpp: {}}\n")]);
     assert_eq!(read.problems.lines().len(), 1);
     // The second message is that of coordinators before 0.2.0.
@@ -227,7 +227,7 @@ fn what_only_follows_is_not_said() {
 }
 
 #[test]
-fn a_variable_that_is_not_set_is_named_with_its_place() {
+fn an_unset_variable_is_reported_with_its_location() {
     let said = wrong("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
     assert_eq!(
         said,
@@ -236,7 +236,7 @@ fn a_variable_that_is_not_set_is_named_with_its_place() {
 }
 
 #[test]
-fn a_variable_cannot_become_more_than_text() {
+fn a_variable_cannot_inject_yaml() {
     let read = read_texts(
         vec![file(
             "a.yaml",
@@ -255,7 +255,7 @@ fn json_is_read_as_yaml() {
 }
 
 #[test]
-fn anchors_share_and_merge() {
+fn anchors_and_merge_keys_are_resolved() {
     let read = right(
         "
 x-usual: &usual
@@ -279,7 +279,7 @@ monitors:
 }
 
 #[test]
-fn a_file_that_grows_by_aliases_is_refused() {
+fn excessive_alias_expansion_is_rejected() {
     let mut text = "x-a: &a [1,1,1,1,1,1,1,1,1]\n".to_owned();
     for (from, to) in ["a", "b", "c", "d", "e", "f", "g", "h"]
         .iter()
@@ -340,7 +340,7 @@ fn variables_count_toward_the_size_limit() {
 }
 
 #[test]
-fn deep_nesting_is_refused() {
+fn deep_nesting_is_rejected() {
     for text in [
         "[".repeat(100_000),
         "- ".repeat(100_000),
@@ -354,7 +354,7 @@ fn deep_nesting_is_refused() {
 }
 
 #[test]
-fn a_key_is_given_once() {
+fn a_duplicate_key_is_rejected() {
     let said = wrong("monitors: []\nmonitors: []\n");
     assert_eq!(
         said,
@@ -363,7 +363,7 @@ fn a_key_is_given_once() {
 }
 
 #[test]
-fn no_input_makes_it_panic() {
+fn no_input_causes_a_panic() {
     let parts = [
         "monitors:",
         "- name: a",
@@ -402,7 +402,7 @@ fn no_input_makes_it_panic() {
 }
 
 #[test]
-fn what_is_exported_is_read_as_the_same() {
+fn an_export_round_trips() {
     let given = right(
         "
 regions: [{name: us-east, display_name: New York}, {name: eu-west}]
@@ -499,7 +499,7 @@ fn interval_is_an_alias_of_every() {
 proptest::proptest! {
     /// YAML reads `no`, `1e3`, `- a`, `# b` and blanks as something else, unless it is quoted well.
     #[test]
-    fn whatever_text_is_exported_is_read_again(text in "([ -~]|[\\n\\t]|\\PC|\\$\\{|\\$|: |- |#|null|~|no|1e3){1,12}") {
+    fn any_exported_string_round_trips(text in "([ -~]|[\\n\\t]|\\PC|\\$\\{|\\$|: |- |#|null|~|no|1e3){1,12}") {
         let http = v1::HttpSpec {
             url: "https://example.com".to_owned(),
             body: text.clone(),

@@ -85,7 +85,10 @@ pub(crate) enum Value {
     /// `key:`, `~` or `null`.
     Null,
     /// `expanded` is set if variables were substituted.
-    Scalar { text: String, expanded: bool },
+    Scalar {
+        text: String,
+        expanded: bool,
+    },
     List(Vec<Rc<Node>>),
     /// Ordered, with unique keys.
     Map(Vec<Entry>),

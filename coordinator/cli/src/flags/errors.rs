@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_is_said_with_its_own_remedy() {
+    fn each_error_is_reported_with_its_own_remedy() {
         let mut errors = FlagErrors::default();
         assert_eq!(errors.note(Ok(1)), Some(1));
         assert!(errors.is_empty());
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_use_alone_has_its_own_code() {
+    fn only_usage_errors_give_the_usage_exit_code() {
         let mut errors = FlagErrors::default();
         errors.note::<u8>(Err(Failure::usage("a", "b")));
         errors.note::<u8>(Err(Failure::usage("c", "")));

@@ -20,7 +20,7 @@ fn http(spec: &v1::MonitorSpec) -> &v1::HttpSpec {
 }
 
 #[test]
-fn only_what_was_given_is_named() {
+fn the_update_mask_lists_only_specified_flags() {
     let words = ["--expect-status", "2xx", "--failures", "2"];
     let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Kept);
     assert!(parsed.errors.is_empty());
@@ -33,7 +33,7 @@ fn only_what_was_given_is_named() {
 }
 
 #[test]
-fn a_flag_that_kinds_share_sets_the_field_of_the_kind_that_is_meant() {
+fn a_shared_flag_sets_the_field_of_the_selected_type() {
     let mask = |words: &[&str]| read::<v1::MonitorSpec>(words, EmptyText::Kept).mask;
     let latency = ["--max-latency", "2s"];
     let of = |kind: [&'static str; 2]| mask(&[&latency[..], &kind].concat());
@@ -55,7 +55,7 @@ fn a_flag_that_kinds_share_sets_the_field_of_the_kind_that_is_meant() {
 }
 
 #[test]
-fn a_flag_of_another_kind_is_said_with_everything_else_that_is_wrong() {
+fn a_flag_of_another_type_is_reported_with_all_other_errors() {
     let words = [
         "--tcp",
         "db:5432",
@@ -93,7 +93,7 @@ fn a_flag_of_another_check_type_suggests_its_equivalent() {
 
 /// clap knows a flag once, whatever kinds have it.
 #[test]
-fn kinds_that_share_a_flag_read_it_alike() {
+fn types_that_share_a_flag_parse_it_identically() {
     for (key, flag) in flags::<v1::MonitorSpec>() {
         for kind in kinds::<v1::MonitorSpec>() {
             let Some(other) = kind.key(flag.id()) else {
@@ -109,7 +109,7 @@ fn kinds_that_share_a_flag_read_it_alike() {
 }
 
 #[test]
-fn an_edit_takes_a_list_away_with_an_empty_text() {
+fn an_empty_string_clears_a_list_in_an_edit() {
     let words = ["--contains", "", "--json", "", "--json", "$.a == 1"];
     let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Clears);
     let http = http(&parsed.message);
@@ -123,7 +123,7 @@ fn an_edit_takes_a_list_away_with_an_empty_text() {
 }
 
 #[test]
-fn a_route_passes_over_empty_texts() {
+fn a_route_skips_empty_strings() {
     let words = ["--severity", "", "--to", "a,,b", "--then", "5m=ops"];
     let parsed = read::<v1::Route>(&words, EmptyText::Skipped);
     assert_eq!(parsed.mask, ["severities", "to", "then"]);
@@ -132,7 +132,7 @@ fn a_route_passes_over_empty_texts() {
 }
 
 #[test]
-fn a_status_page_takes_its_entries_with_commas_between() {
+fn status_page_entries_are_comma_separated() {
     let words = [
         "--title",
         "Acme",
@@ -168,7 +168,7 @@ fn secrets_are_not_printed() {
 }
 
 #[test]
-fn a_label_is_a_pair() {
+fn a_label_is_a_key_value_pair() {
     assert_eq!(labels(&["a=b=c".to_owned()]).unwrap()["a"], "b=c");
     let bad = ["ab", "c=d", "ef"].map(str::to_owned);
     let refused = labels(&bad).unwrap_err();
@@ -176,7 +176,7 @@ fn a_label_is_a_pair() {
 }
 
 #[test]
-fn a_step_is_a_time_and_channels() {
+fn an_escalation_step_has_a_delay_and_channels() {
     let read = step("--then", "1h30m=ops, on-call").unwrap();
     let after = convert::duration(Duration::from_secs(5_400));
     assert_eq!(read.after, Some(after));
@@ -188,7 +188,7 @@ fn a_step_is_a_time_and_channels() {
 }
 
 #[test]
-fn all_that_cannot_be_read_is_said_at_once() {
+fn all_parse_errors_are_reported_together() {
     let words = [
         ["--severity", "foo"],
         ["--label", "bad"],
@@ -210,7 +210,7 @@ fn all_that_cannot_be_read_is_said_at_once() {
 }
 
 #[test]
-fn a_flag_that_stands_alone_swallows_no_name() {
+fn a_boolean_flag_does_not_consume_the_next_argument() {
     let read = |words: &[&str]| {
         let command = Command::new("add")
             .no_binary_name(true)
@@ -232,7 +232,7 @@ fn a_flag_that_stands_alone_swallows_no_name() {
 }
 
 #[test]
-fn another_expression_leaves_the_time_zone_and_another_zone_the_expression() {
+fn cron_expression_and_time_zone_change_independently() {
     let stored =
         read::<v1::HeartbeatSpec>(&["--cron", "0 2 * * *", "--tz", "UTC"], EmptyText::Kept);
     let edit = |words: &[&str]| {
@@ -255,7 +255,7 @@ fn another_expression_leaves_the_time_zone_and_another_zone_the_expression() {
 }
 
 #[test]
-fn texts_of_a_tcp_check_may_begin_with_a_hyphen() {
+fn tcp_check_strings_may_start_with_a_hyphen() {
     let words = ["--send", "-x", "--expect", "-ERR", "--tcp", "cache:6379"];
     let flags = try_flags::<v1::MonitorSpec>(&words).unwrap();
     assert_eq!(flags.text("send"), Some("-x"));

@@ -14,7 +14,9 @@ const COUNT_MAX: u32 = 255;
 
 pub(super) fn apply(monitor: &mut Object) {
     clamp_durations(monitor);
-    if let Some(original) = duration(&monitor.fields, "down_after").filter(|it| *it > DOWN_AFTER_MAX) {
+    if let Some(original) =
+        duration(&monitor.fields, "down_after").filter(|it| *it > DOWN_AFTER_MAX)
+    {
         monitor.fields.set("down_after", DOWN_AFTER_MAX);
         let (limit, original) = (format(DOWN_AFTER_MAX), format(original));
         monitor.warn(format!(
@@ -82,6 +84,8 @@ fn clamp_count(fields: &mut Fields, key: &str, min: u32, max: u32) -> Option<Str
     let count = original.clamp(min, max);
     fields.set(key, count);
     (count != original).then(|| {
-        format!("`{key}` is {count} instead of {original}, because it must be between {min} and {max}")
+        format!(
+            "`{key}` is {count} instead of {original}, because it must be between {min} and {max}"
+        )
     })
 }

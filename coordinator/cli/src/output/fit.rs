@@ -160,7 +160,10 @@ pub(crate) fn cut(text: &str, max_width: usize) -> String {
     if columns(text) <= max_width {
         return text.to_owned();
     }
-    format!("{}…", beginning(text, max_width.saturating_sub(1)).trim_end())
+    format!(
+        "{}…",
+        beginning(text, max_width.saturating_sub(1)).trim_end()
+    )
 }
 
 /// The longest suffix that fits in `max_width` columns, without leading combining marks.
@@ -189,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_target_loses_its_middle_and_nothing_else() {
+    fn only_the_middle_of_a_long_target_is_elided() {
         let target = "https://payments.example.com/api/v1/checkout/health/ready?x=…";
         let row = ["checkout", "down", target].map(str::to_owned);
         let (header, rows) = fit(["NAME…", "STATUS", "TARGET…"], vec![row], 60);
@@ -271,13 +274,13 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_cut_says_so() {
+    fn truncated_text_ends_with_an_ellipsis() {
         assert_eq!(cut("no ping since 01:06", 19), "no ping since 01:06");
         assert_eq!(cut("no ping since 01:06", 9), "no ping…");
     }
 
     #[test]
-    fn what_fits_and_what_may_not_give_way_stays_whole() {
+    fn short_cells_and_fixed_columns_are_not_shortened() {
         let row = || vec![["a".repeat(36), "b".repeat(30)]];
         assert_eq!(fit(["ID", "WHAT…"], row(), 80).1, row());
         let [id, what] = fit(["ID", "WHAT…"], row(), 20).1.remove(0);

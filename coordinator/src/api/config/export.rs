@@ -32,7 +32,7 @@ use crate::engine::Configuration;
 use crate::secret::SecretKey;
 
 pub(super) struct Export<'a> {
-    pub(super) on: &'a Configuration,
+    pub(super) current: &'a Configuration,
     pub(super) project: &'a str,
     pub(super) now: Time,
     /// Decrypts channel secrets. Without it, all secrets are redacted.
@@ -43,7 +43,7 @@ impl Export<'_> {
     /// The configuration in parts that fit the message size limit of any client. Monitors and
     /// heartbeats are converted only as the parts are read, which bounds the memory.
     pub(super) fn parts(&self) -> Result<impl Iterator<Item = v1::Configuration> + use<>> {
-        let regions = self.on.regions.values().map(|region| v1::Region {
+        let regions = self.current.regions.values().map(|region| v1::Region {
             id: region.region.to_string(),
             display_name: region.display_name.clone().unwrap_or_default(),
             ..v1::Region::default()
@@ -56,27 +56,27 @@ impl Export<'_> {
         self.routes(&mut parts);
         self.status_pages(&mut parts);
         self.silences(&mut parts);
-        let channels = self.on.channels.values();
+        let channels = self.current.channels.values();
         Ok(PartStream {
             parts: Some(parts),
-            monitors: self.on.monitors.values().cloned().collect(),
-            heartbeats: self.on.heartbeats.values().cloned().collect(),
+            monitors: self.current.monitors.values().cloned().collect(),
+            heartbeats: self.current.heartbeats.values().cloned().collect(),
             project: self.project.to_owned(),
             channels: channels.map(|it| (it.id, it.name.clone())).collect(),
-            watched: self.on.watched_names(),
+            watched: self.current.watched_names(),
             show_secrets: self.key.is_some(),
         })
     }
 
     fn channel_name(&self, id: ChannelId) -> Option<Name> {
-        self.on
+        self.current
             .channels
             .get(&id)
             .map(|channel| channel.name.clone())
     }
 
     fn channels(&self, parts: &mut Parts) -> Result<()> {
-        let mut channels: Vec<&Channel> = self.on.channels.values().collect();
+        let mut channels: Vec<&Channel> = self.current.channels.values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         for channel in channels {
             let mut wire = channel_to_wire(channel, self.project, &|id| self.channel_name(id));
@@ -87,7 +87,7 @@ impl Export<'_> {
                 channel.kind,
                 ChannelKind::Webhook { .. } | ChannelKind::Post { .. }
             );
-            let part = parts.with_room(&wire);
+            let part = parts.part_for(&wire);
             part.redacted |= has_secrets && self.key.is_none();
             part.channels.push(wire);
         }
@@ -95,11 +95,12 @@ impl Export<'_> {
     }
 
     fn routes(&self, parts: &mut Parts) {
-        let mut routes: Vec<&Route> = self.on.routes.values().collect();
+        let mut routes: Vec<&Route> = self.current.routes.values().collect();
         routes.sort_by(|a, b| a.name.cmp(&b.name));
         let mut exported = 0;
         for &route in &routes {
-            let Some(monitors) = existing(&route.monitors, |name| self.on.is_watched(name)) else {
+            let Some(monitors) = existing(&route.monitors, |name| self.current.is_watched(name))
+            else {
                 parts.omit(format!("route {}: its monitors were removed", route.name));
                 continue;
             };
@@ -108,7 +109,7 @@ impl Export<'_> {
                 ..route.clone()
             };
             let wire = route_to_wire(&route, self.project, &|id| self.channel_name(id));
-            parts.with_room(&wire).routes.push(wire);
+            parts.part_for(&wire).routes.push(wire);
             exported += 1;
         }
         if exported == 0 && !routes.is_empty() {
@@ -118,8 +119,8 @@ impl Export<'_> {
     }
 
     fn status_pages(&self, parts: &mut Parts) {
-        let watched = self.on.watched_names();
-        let mut pages: Vec<_> = self.on.status_pages.values().collect();
+        let watched = self.current.watched_names();
+        let mut pages: Vec<_> = self.current.status_pages.values().collect();
         pages.sort_by(|a, b| a.slug.cmp(&b.slug));
         for page in pages {
             if page.entries.is_empty() {
@@ -130,18 +131,24 @@ impl Export<'_> {
                 continue;
             }
             let wire = status_page_to_wire(page, self.project, &|id| watched.get(&id).cloned());
-            parts.with_room(&wire).status_pages.push(wire);
+            parts.part_for(&wire).status_pages.push(wire);
         }
     }
 
     fn silences(&self, parts: &mut Parts) {
-        let current = self.on.silences.iter().filter(|one| !one.is_over(self.now));
+        let current = self
+            .current
+            .silences
+            .iter()
+            .filter(|one| !one.is_over(self.now));
         let (ad_hoc, mut silences): (Vec<&Silence>, Vec<&Silence>) =
             current.partition(|one| one.is_ad_hoc());
         silences.sort_by_cached_key(|one| one.name());
         for silence in silences {
-            let monitors = existing(&silence.monitors, |name| self.on.is_watched(name));
-            let channels = existing(&silence.channels, |id| self.on.channels.contains_key(id));
+            let monitors = existing(&silence.monitors, |name| self.current.is_watched(name));
+            let channels = existing(&silence.channels, |id| {
+                self.current.channels.contains_key(id)
+            });
             let removed = if monitors.is_none() {
                 "monitors"
             } else {
@@ -161,7 +168,7 @@ impl Export<'_> {
                 ..silence.clone()
             };
             let wire = definition_to_wire(&silence, &|id| self.channel_name(id));
-            let part = parts.with_room(&wire);
+            let part = parts.part_for(&wire);
             match silence.maintenance {
                 Some(_) => part.maintenance.push(wire),
                 None => part.silences.push(wire),
@@ -261,14 +268,14 @@ impl Iterator for PartStream {
                 if self.show_secrets {
                     spec.kind = complete;
                 }
-                let part = parts.with_room(&wire);
+                let part = parts.part_for(&wire);
                 part.redacted |= redacted;
                 part.monitors.push(wire);
             } else if let Some(heartbeat) = self.heartbeats.pop_front() {
                 let mut wire = heartbeat_to_wire(&heartbeat, &self.project, None, &channel_name);
                 wire.spec.get_or_insert_default().depends_on =
                     parent_names(&heartbeat.spec.depends_on);
-                parts.with_room(&wire).heartbeats.push(wire);
+                parts.part_for(&wire).heartbeats.push(wire);
             } else {
                 return self.parts.take().map(|parts| parts.last);
             }
@@ -294,11 +301,11 @@ impl Parts {
     }
 
     fn omit(&mut self, description: String) {
-        self.with_room(&description).omitted.push(description);
+        self.part_for(&description).omitted.push(description);
     }
 
     /// Returns the part to add `object` to, starting a new one if the last is full.
-    fn with_room(&mut self, object: &impl Message) -> &mut v1::Configuration {
+    fn part_for(&mut self, object: &impl Message) -> &mut v1::Configuration {
         let bytes = object.encoded_len();
         self.bytes += bytes;
         if self.bytes > PAGE_BYTES {

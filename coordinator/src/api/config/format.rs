@@ -34,7 +34,7 @@ const TOKEN_WARNING: &str = "the new ping token invalidates the current ping URL
 pub(super) struct ChangeList {
     channels: BTreeMap<ChannelId, Name>,
     watched: HashMap<MonitorId, Name>,
-    room: usize,
+    remaining_bytes: usize,
 }
 
 impl ChangeList {
@@ -49,7 +49,7 @@ impl ChangeList {
                 .into_iter()
                 .chain(plan.saved_names())
                 .collect(),
-            room: CHANGES_MAX,
+            remaining_bytes: CHANGES_MAX,
         }
     }
 
@@ -128,7 +128,10 @@ impl ChangeList {
             }
             steps.push(step);
         }
-        let removed = plan.gone_heartbeats.iter().map(|removed| &removed.spec.name);
+        let removed = plan
+            .gone_heartbeats
+            .iter()
+            .map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Heartbeat, name)));
         for save in &plan.status_pages {
             let changes = self.changes(save, Self::status_page);
@@ -149,7 +152,7 @@ impl ChangeList {
         save: &Save<T>,
         fields: impl Fn(&Self, &T) -> Vec<Field>,
     ) -> Vec<v1::ConfigChange> {
-        let Some(former) = save.former.as_ref().filter(|_| self.room > 0) else {
+        let Some(former) = save.former.as_ref().filter(|_| self.remaining_bytes > 0) else {
             return Vec::new();
         };
         let changes = difference(&fields(self, former), &fields(self, &save.now));
@@ -163,7 +166,7 @@ impl ChangeList {
             })
             .collect();
         let bytes: usize = changes.iter().map(prost::Message::encoded_len).sum();
-        self.room = self.room.saturating_sub(bytes);
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(bytes);
         changes
     }
 
@@ -223,7 +226,10 @@ impl ChangeList {
         vec![
             Field::new("title", wire.title.clone()),
             Field::new("monitors", wire.monitors.join(", ")),
-            Field::new("logo", page.logo.as_ref().map(describe_logo).unwrap_or_default()),
+            Field::new(
+                "logo",
+                page.logo.as_ref().map(describe_logo).unwrap_or_default(),
+            ),
             Field::new("accent", wire.accent.clone()),
             Field::new("language", page.language.as_str()),
             Field::new("host", wire.host.clone()),

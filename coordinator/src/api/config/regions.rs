@@ -21,7 +21,7 @@ pub(crate) async fn reassign_region(
 ) -> Result<v1::ReassignRegionResponse> {
     let current = ctx.configuration();
     let change = requested_change(&request, &current)?;
-    let filter = Filter::asked::<v1::MonitorStatus>(Vec::new(), request.labels)?;
+    let filter = Filter::from_request::<v1::MonitorStatus>(Vec::new(), request.labels)?;
     let plan = match plan(&change, &filter, &current, ctx.now()) {
         Ok(plan) => plan,
         // A status holds only a few problems, so a dry run returns them in the response.
@@ -52,8 +52,9 @@ fn requested_change(
 ) -> Result<RegionChange> {
     let existing = |id: &str| {
         let region = Region::parse(id).ok();
-        let region = region
-            .filter(|region| current.regions.contains_key(region) || current.shared_regions.contains(region));
+        let region = region.filter(|region| {
+            current.regions.contains_key(region) || current.shared_regions.contains(region)
+        });
         region.ok_or_else(|| error::not_found(Object::Region, id))
     };
     match (request.old_region.as_str(), request.new_region.as_str()) {
@@ -88,7 +89,7 @@ fn plan(
     };
     let mut problems = Problems::none();
     let monitors = current.monitors.values();
-    for former in monitors.filter(|monitor| filter.takes(&monitor.spec.labels, || None)) {
+    for former in monitors.filter(|monitor| filter.matches(&monitor.spec.labels, || None)) {
         match change.apply(&former.spec) {
             Ok(Some(spec)) => plan.monitors.push(Save {
                 former: Some(Arc::clone(former)),

@@ -17,7 +17,7 @@ use super::{FINDINGS_MAX, finding, or_ok};
 use crate::engine::{Configuration, Directory};
 
 /// The maximum number of unrouted monitors with their own finding. The rest are counted.
-const UNHEARD_MAX: usize = 10;
+const UNROUTED_MAX: usize = 10;
 
 pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
     let all = &routing.channels;
@@ -96,7 +96,7 @@ pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
     }
     let unrouted = configuration.unheard();
     let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
-    let names = unrouted.names.iter().take(UNHEARD_MAX);
+    let names = unrouted.names.iter().take(UNROUTED_MAX);
     let mut found: Vec<_> = names
         .map(|name| warn(format!("no channel is notified when {name} fails")))
         .collect();

@@ -18,7 +18,7 @@ use super::{FINDINGS_MAX, finding, or_ok};
 use crate::engine::{AgentView, Directory, ProjectSummary};
 
 /// The remedy for a disconnected agent. The systemd unit has the same name in every package.
-const REVIVE: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
+const RESTART_REMEDY: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
      (`journalctl -u vigilmon-agent`)";
 /// How long before an agent token expires `doctor` starts to warn.
 const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
@@ -45,7 +45,7 @@ pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<F
         let (text, remedy) = match disconnected.next() {
             Some(agent) => (
                 format!("{region} has lost its agent {}", agent.name),
-                REVIVE.to_owned(),
+                RESTART_REMEDY.to_owned(),
             ),
             None => (
                 format!("{region} has no agent"),
@@ -92,7 +92,7 @@ pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
     }
     let found = active
         .iter()
-        .flat_map(|agent| of_agent(directory, agent, now))
+        .flat_map(|agent| agent_findings(directory, agent, now))
         .collect();
     or_ok(
         "agents",
@@ -212,14 +212,14 @@ fn idle_regions<'a>(
     })
 }
 
-fn of_agent(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding> {
+fn agent_findings(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding> {
     let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
     let name = format!("{} in {}", agent.record.name, agent.record.region);
     if agent.session.is_none() {
         let downtime = Duration::from_secs(now.since(agent.since).as_secs());
         let downtime = vigilmon_common::duration::format(downtime);
         let remedy = format!(
-            "if another agent replaced it, it is removed after a day; otherwise {REVIVE}, or run \
+            "if another agent replaced it, it is removed after a day; otherwise {RESTART_REMEDY}, or run \
              `vigilmon agent revoke`"
         );
         return vec![warn(
@@ -283,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_coordinator_without_agents_is_not_called_well() {
+    fn a_coordinator_without_agents_is_not_reported_as_healthy() {
         let found = agents(&Directory::default(), Time::EPOCH);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].level(), FindingLevel::Warn);

@@ -17,7 +17,7 @@ use super::{finding, or_ok};
 use crate::api::Operator;
 
 /// An incident that is open for longer than this causes a warning.
-const LONG: Duration = Duration::from_secs(24 * 3600);
+const LONG_RUNNING: Duration = Duration::from_secs(24 * 3600);
 
 pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
     let found = open.iter().filter_map(|incident| match &incident.subject {
@@ -95,8 +95,8 @@ pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Fin
             }
             Subject::Monitor(facts) => {
                 let age = now.since(incident.started_at);
-                (age > LONG).then(|| {
-                    let days = counted(age.as_secs() / LONG.as_secs(), "day");
+                (age > LONG_RUNNING).then(|| {
+                    let days = counted(age.as_secs() / LONG_RUNNING.as_secs(), "day");
                     let text = format!("{} has been down for {days}", facts.name);
                     let remedy = "fix the target, or pause or remove the monitor";
                     finding("incidents", FindingLevel::Warn, text, remedy)

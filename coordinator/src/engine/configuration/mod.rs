@@ -118,21 +118,21 @@ impl Configuration {
     /// The unrouted monitors and heartbeats, for which no channel is notified.
     #[must_use]
     pub fn unheard(&self) -> Unheard {
-        unheard::unheard(self.watched(), &self.audience())
+        unheard::unheard(self.watched(), &self.routing())
     }
 
     /// The monitors and heartbeats that become unrouted in `after`.
     #[must_use]
     pub fn silenced_by(&self, after: &Self) -> Unheard {
-        let now = (after.watched(), &after.audience());
-        unheard::silenced((self.watched(), &self.audience()), now)
+        let now = (after.watched(), &after.routing());
+        unheard::silenced((self.watched(), &self.routing()), now)
     }
 
     /// The monitors and heartbeats that become unrouted if `channel` is disabled.
     #[must_use]
     pub fn silenced_without(&self, channel: ChannelId) -> Unheard {
         let with = |disabled: Option<String>| {
-            let mut routing = self.audience();
+            let mut routing = self.routing();
             if let Some(channel) = routing.channels.get_mut(&channel) {
                 channel.disabled = disabled;
             }
@@ -145,7 +145,7 @@ impl Configuration {
     pub(crate) fn gaps(&self) -> Gaps {
         let monitors = self.monitors.values().map(AsRef::as_ref);
         let heartbeats = self.heartbeats.values().map(AsRef::as_ref);
-        Gaps::find(monitors, heartbeats, &self.audience())
+        Gaps::find(monitors, heartbeats, &self.routing())
     }
 
     fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
@@ -155,7 +155,7 @@ impl Configuration {
     }
 
     /// A routing with only the channels and routes.
-    fn audience(&self) -> Routing {
+    fn routing(&self) -> Routing {
         Routing {
             channels: self.channels.clone(),
             routes: self.routes.clone(),

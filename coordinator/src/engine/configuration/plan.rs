@@ -113,7 +113,7 @@ impl Plan {
 }
 
 pub(crate) struct PlanInput<'a> {
-    pub(crate) on: &'a Configuration,
+    pub(crate) current: &'a Configuration,
     /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
     pub(crate) now: Time,
@@ -136,10 +136,10 @@ pub(crate) fn plan(
     let mut planner = Planner {
         input,
         out: Plan {
-            etag: input.on.etag.clone(),
+            etag: input.current.etag.clone(),
             ..Plan::default()
         },
-        noted: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
+        invalid_fields: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
         problems: earlier,
     };
     let regions = planner.regions(&wanted.regions);
@@ -162,7 +162,7 @@ struct Planner<'a> {
     out: Plan,
     problems: Problems,
     /// Fields already reported as invalid. Follow-up errors for them are suppressed.
-    noted: BTreeSet<String>,
+    invalid_fields: BTreeSet<String>,
 }
 
 /// The channels after the plan, by name for lookups and by ID for fallback chains.
@@ -197,16 +197,16 @@ impl Channels {
 
 impl Planner<'_> {
     fn regions(&mut self, wanted: &[WantedRegion]) -> Vec<Region> {
-        let existing = &self.input.on.regions;
+        let existing = &self.input.current.regions;
         let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
-        known.extend(self.input.on.shared_regions.iter().cloned());
+        known.extend(self.input.current.shared_regions.iter().cloned());
         let mut seen = BTreeSet::new();
         for (index, one) in wanted.iter().enumerate() {
             let path = format!("regions[{index}]");
             let region = match Region::parse(&one.name) {
                 Ok(region) => region,
                 Err(error) => {
-                    let message = format!("`{}` is not a valid region name", cut(&one.name));
+                    let message = format!("`{}` is not a valid region name", truncate(&one.name));
                     self.problems
                         .add(format!("{path}.name"), message, error.to_string());
                     continue;
@@ -222,10 +222,10 @@ impl Planner<'_> {
             }
             known.insert(region.clone());
             if !seen.insert(region.clone()) {
-                self.twice(&path, region.as_str());
+                self.report_duplicate(&path, region.as_str());
                 continue;
             }
-            if self.input.on.shared_regions.contains(&region) {
+            if self.input.current.shared_regions.contains(&region) {
                 self.out.unchanged += 1;
                 continue;
             }
@@ -235,7 +235,7 @@ impl Planner<'_> {
                 display_name: Some(composed(&one.display_name).into_owned())
                     .filter(|name| !name.is_empty()),
                 created_at: former.as_ref().map_or(self.input.now, |f| f.created_at),
-                project: self.input.on.project,
+                project: self.input.current.project,
                 private: former.as_ref().is_some_and(|f| f.private),
             };
             if former.as_ref() == Some(&record) {
@@ -251,7 +251,7 @@ impl Planner<'_> {
     }
 
     fn channels(&mut self, wanted: &[WantedChannel]) -> Channels {
-        let existing = &self.input.on.channels;
+        let existing = &self.input.current.channels;
         let mut channels = Channels {
             names: existing.values().map(|c| (c.name.clone(), c.id)).collect(),
             all: existing.clone(),
@@ -264,7 +264,7 @@ impl Planner<'_> {
                 continue;
             };
             if !seen.insert(name.clone()) {
-                self.twice(&path, name.as_str());
+                self.report_duplicate(&path, name.as_str());
                 continue;
             }
             let id = channels.names.get(&name).copied();
@@ -280,7 +280,7 @@ impl Planner<'_> {
                 disabled: former.and_then(|f| f.disabled.clone()),
                 created_at: former.map_or(self.input.now, |f| f.created_at),
                 version: former.map_or(1, |f| f.version),
-                project: self.input.on.project,
+                project: self.input.current.project,
             };
             channels.names.insert(name, id);
             channels.all.insert(id, channel);
@@ -306,7 +306,7 @@ impl Planner<'_> {
             if !reference.is_empty() && found.is_none() {
                 self.problems.add_dangling(
                     format!("channels[{index}].fallback"),
-                    format!("channel `{}` does not exist", cut(reference)),
+                    format!("channel `{}` does not exist", truncate(reference)),
                     "specify an existing channel, or define it in the configuration",
                 );
             }
@@ -326,7 +326,7 @@ impl Planner<'_> {
 
     fn save_channel(&mut self, channel: Option<&mut Channel>) {
         let Some(channel) = channel else { return };
-        let former = self.input.on.channels.get(&channel.id).cloned();
+        let former = self.input.current.channels.get(&channel.id).cloned();
         if former.as_ref() == Some(channel) {
             self.out.unchanged += 1;
             return;
@@ -350,16 +350,16 @@ impl Planner<'_> {
             let mut route = match draft.check(&names) {
                 Ok(route) => route,
                 Err(nested) => {
-                    self.note_below(&path, nested);
+                    self.add_nested_problems(&path, nested);
                     continue;
                 }
             };
             if !seen.insert(route.name.clone()) {
-                self.twice(&path, route.name.as_str());
+                self.report_duplicate(&path, route.name.as_str());
                 continue;
             }
-            route.project = self.input.on.project;
-            let mut stored = self.input.on.routes.values();
+            route.project = self.input.current.project;
+            let mut stored = self.input.current.routes.values();
             let former = stored.find(|r| r.name == route.name).cloned();
             if let Some(former) = &former {
                 route.id = former.id;
@@ -390,7 +390,8 @@ impl Planner<'_> {
     /// A stored matcher without the names that exist neither before nor after the plan. `export`
     /// omits those, and their absence is not a change.
     fn without_stale(&self, matcher: &[Name], watched: &Watched) -> Vec<Name> {
-        let exists = |name: &Name| self.input.on.is_watched(name) || watched.id(name).is_some();
+        let exists =
+            |name: &Name| self.input.current.is_watched(name) || watched.id(name).is_some();
         existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
     }
 
@@ -399,7 +400,7 @@ impl Planner<'_> {
         if removed.is_empty() {
             return;
         }
-        let after = self.input.on.with(&self.out);
+        let after = self.input.current.with(&self.out);
         let referrers = Referrers {
             routes: after.routes.values().collect(),
             silences: &after.silences,
@@ -415,7 +416,7 @@ impl Planner<'_> {
         match Name::parse(text) {
             Ok(name) => Some(name),
             Err(error) => {
-                let message = format!("`{}` is not a valid name", cut(text));
+                let message = format!("`{}` is not a valid name", truncate(text));
                 self.problems
                     .add(format!("{path}.name"), message, error.to_string());
                 None
@@ -423,17 +424,17 @@ impl Planner<'_> {
         }
     }
 
-    fn note_below(&mut self, path: &str, nested: Problems) {
+    fn add_nested_problems(&mut self, path: &str, nested: Problems) {
         let mut all = Problems::none();
         all.extend_below(path, nested);
         for problem in all.as_slice() {
-            if !self.noted.contains(&problem.field) {
+            if !self.invalid_fields.contains(&problem.field) {
                 self.problems.extend(problem.clone().into());
             }
         }
     }
 
-    fn twice(&mut self, path: &str, name: &str) {
+    fn report_duplicate(&mut self, path: &str, name: &str) {
         let message = format!("duplicate name `{name}`");
         self.problems
             .add(format!("{path}.name"), message, "use each name only once");
@@ -446,6 +447,6 @@ impl Planner<'_> {
 }
 
 /// Truncates user input for an error message.
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     text.chars().take(60).collect()
 }

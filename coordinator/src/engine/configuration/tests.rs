@@ -64,7 +64,7 @@ fn planned(
     wanted: &Wanted,
 ) -> Result<Plan, vigilmon_common::problem::Problems> {
     let input = PlanInput {
-        on,
+        current: on,
         addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
@@ -85,7 +85,7 @@ fn fields(plan: Result<Plan, vigilmon_common::problem::Problems>) -> Vec<String>
 }
 
 #[test]
-fn new_objects_may_name_each_other_in_any_order() {
+fn new_objects_can_refer_to_each_other_in_any_order() {
     let mut api = monitor("api");
     api.notify = Some(vec!["second".to_owned()]);
     let wanted = Wanted {
@@ -105,7 +105,7 @@ fn new_objects_may_name_each_other_in_any_order() {
 }
 
 #[test]
-fn what_is_as_wanted_stays() {
+fn objects_in_the_desired_state_are_unchanged() {
     let wanted = Wanted {
         regions: vec![region("us-east")],
         channels: vec![mail("first", "second"), mail("second", "")],
@@ -121,7 +121,7 @@ fn what_is_as_wanted_stays() {
 }
 
 #[test]
-fn an_absent_field_has_its_default_again() {
+fn an_omitted_field_is_reset_to_its_default() {
     let mut slow = monitor("api");
     slow.every = Some(Duration::from_secs(300));
     let wanted = |draft| Wanted {
@@ -141,7 +141,7 @@ fn an_absent_field_has_its_default_again() {
 }
 
 #[test]
-fn everything_wrong_is_said_at_once() {
+fn all_problems_are_reported_together() {
     let mut quorum = monitor("web");
     quorum.quorum = Some("9".to_owned());
     quorum.notify = Some(vec!["nobody".to_owned()]);
@@ -169,7 +169,7 @@ fn everything_wrong_is_said_at_once() {
 }
 
 #[test]
-fn what_is_wrong_still_counts_as_there() {
+fn an_invalid_object_still_satisfies_references() {
     let mut broken = monitor("api");
     broken.every = Some(Duration::ZERO);
     let mut channel = mail("ops", "");
@@ -188,7 +188,7 @@ fn what_is_wrong_still_counts_as_there() {
     noted.add("channels[0].webhook.url", "is no URL", "");
     let on = Configuration::default();
     let input = PlanInput {
-        on: &on,
+        current: &on,
         addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
@@ -201,7 +201,7 @@ fn what_is_wrong_still_counts_as_there() {
 }
 
 #[test]
-fn only_what_the_labels_cover_goes() {
+fn only_objects_with_matching_labels_are_pruned() {
     let labelled = |name: &str, team: &str| {
         let mut draft = monitor(name);
         draft.labels = Some(BTreeMap::from([("team".to_owned(), team.to_owned())]));
@@ -234,7 +234,7 @@ fn only_what_the_labels_cover_goes() {
 }
 
 #[test]
-fn a_route_cannot_name_a_monitor_that_goes() {
+fn a_route_cannot_refer_to_a_pruned_monitor() {
     let mut old = monitor("old");
     let labels = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
     old.labels = Some(labels.clone());
@@ -258,7 +258,7 @@ fn a_route_cannot_name_a_monitor_that_goes() {
 }
 
 #[test]
-fn a_plan_names_what_nobody_hears_of_once_it_is_carried_out() {
+fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
     let first = Wanted {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],

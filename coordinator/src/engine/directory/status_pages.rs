@@ -138,7 +138,9 @@ impl Directory {
         self.remove_page_keys(id, &[]);
         self.status_pages.pages.remove(&id);
         self.subscribers.remove(&id);
-        self.status_pages.by_host.retain(|_, page_id| *page_id != id);
+        self.status_pages
+            .by_host
+            .retain(|_, page_id| *page_id != id);
     }
 }
 

@@ -30,23 +30,23 @@ impl Fleet {
             let mut fleet = self.in_project(owner);
             let reassigned = fleet.reassign_region(&region, now);
             if !reassigned.changes.is_empty() {
-                store(fleet.commit(reassigned.changes.clone()).await)?;
+                log_rejection(fleet.commit(reassigned.changes.clone()).await)?;
                 fleet.announce(reassigned).await;
             }
         }
         for project in self.health.with_agents() {
             let mut fleet = self.in_project(project);
-            store(fleet.record_departures(now).await)?;
-            store(fleet.remove_departed(now).await)?;
-            store(fleet.review_clock_skew(now).await)?;
-            store(fleet.review_overload(now).await)?;
+            log_rejection(fleet.record_departures(now).await)?;
+            log_rejection(fleet.remove_departed(now).await)?;
+            log_rejection(fleet.review_clock_skew(now).await)?;
+            log_rejection(fleet.review_overload(now).await)?;
             fleet.log_capacity();
         }
         self.publish_declines().await;
-        store(self.review_presence(now).await)?;
-        store(self.review_quarantine(now).await)?;
-        store(self.review_mailings(now).await)?;
-        store(self.look_for_unjudged(now).await)
+        log_rejection(self.review_presence(now).await)?;
+        log_rejection(self.review_quarantine(now).await)?;
+        log_rejection(self.review_mailings(now).await)?;
+        log_rejection(self.review_all_unjudged(now).await)
     }
 }
 
@@ -100,13 +100,14 @@ impl ProjectFleet<'_> {
         let mut changes = vec![Change::PutAgent(record.clone())];
         changes.extend(reassigned.changes.iter().cloned());
         self.commit(changes).await?;
-        self.enter(&arrival, record, sender, now);
+        self.register_session(&arrival, record, sender, now);
         // The snapshot below already includes this agent's changes, so its delta would not apply.
         reassigned.deltas.retain(|(to, _)| *to != agent);
         // Announce the unassigned agents first, because the new agent replaces them.
         self.announce(reassigned).await;
-        self.tell_agent_status(agent, AgentStatus::Connected).await;
-        self.presence_of(&arrival.region, now).await?;
+        self.publish_agent_status(agent, AgentStatus::Connected)
+            .await;
+        self.update_presence(&arrival.region, now).await?;
         tracing::info!(%agent, name = %arrival.name, region = %arrival.region, "agent connected");
         Ok(self.assignments.snapshot(agent))
     }
@@ -128,7 +129,7 @@ impl ProjectFleet<'_> {
         }
     }
 
-    fn enter(
+    fn register_session(
         &self,
         arrival: &Arrival,
         record: AgentRecord,
@@ -139,7 +140,7 @@ impl ProjectFleet<'_> {
         let revision = self.assignments.revision_of(agent);
         self.context
             .dispatch
-            .enter(agent, session, revision, sender);
+            .register(agent, session, revision, sender);
         let mut view = AgentView::lost(record, now);
         view.session = Some(session);
         view.monitors = self.assignments.count(agent);
@@ -173,7 +174,7 @@ impl ProjectFleet<'_> {
                 .get(&agent)
                 .is_some_and(|a| a.session == Some(session))
         };
-        self.context.dispatch.leave(agent, session);
+        self.context.dispatch.unregister(agent, session);
         if !was_live {
             return Ok(());
         }
@@ -193,8 +194,9 @@ impl ProjectFleet<'_> {
         let region = record.region.clone();
         self.assignments.set_agent(agent, &region, Some(now));
         self.commit(vec![Change::PutAgent(record)]).await?;
-        self.tell_agent_status(agent, AgentStatus::Lost(now)).await;
-        self.presence_of(&region, now).await?;
+        self.publish_agent_status(agent, AgentStatus::Lost(now))
+            .await;
+        self.update_presence(&region, now).await?;
         self.changed();
         Ok(())
     }
@@ -218,7 +220,7 @@ impl ProjectFleet<'_> {
     pub(super) async fn announce(&mut self, reassigned: Reassigned) {
         let mut changes: Vec<Vec<AgentStatusChange>> =
             self.owners.iter().map(|_| Vec::new()).collect();
-        for change in reassigned.moved {
+        for change in reassigned.status_changes {
             let owner = owner_of(change.monitor, self.owners.len());
             changes[owner].push(change);
         }
@@ -230,7 +232,7 @@ impl ProjectFleet<'_> {
         }
         for (agent, delta) in reassigned.deltas {
             self.update_monitor_count(agent);
-            self.context.dispatch.delta(agent, delta);
+            self.context.dispatch.send_delta(agent, delta);
         }
         self.changed();
     }
@@ -249,10 +251,10 @@ impl ProjectFleet<'_> {
         }
     }
 
-    pub(super) async fn tell_agent_status(&mut self, agent: AgentId, status: AgentStatus) {
+    pub(super) async fn publish_agent_status(&mut self, agent: AgentId, status: AgentStatus) {
         let moved = self.assignments.statuses(agent, status);
         self.announce(Reassigned {
-            moved,
+            status_changes: moved,
             ..Reassigned::default()
         })
         .await;
@@ -260,11 +262,11 @@ impl ProjectFleet<'_> {
 }
 
 /// For internal operations, which have no caller: logs a rejection and propagates a store failure.
-pub(super) fn store(result: Result<(), Failure>) -> anyhow::Result<()> {
+pub(super) fn log_rejection(result: Result<(), Failure>) -> anyhow::Result<()> {
     match result {
         Ok(()) => Ok(()),
         Err(Failure::Store(error)) => Err(error),
-        Err(Failure::Refused(error)) => {
+        Err(Failure::Rejected(error)) => {
             tracing::warn!(%error, "internal operation rejected");
             Ok(())
         }

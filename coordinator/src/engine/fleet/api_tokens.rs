@@ -49,7 +49,7 @@ impl ProjectFleet<'_> {
         // The coordinator's own tokens replace those whose secret was lost, so they may reuse a
         // label.
         if *by != Actor::coordinator() {
-            self.free_label(&new.label, now)?;
+            self.check_label_available(&new.label, now)?;
         }
         let secret = random::token(token::API_PREFIX);
         let (at, bytes) = random::for_id(now);
@@ -92,7 +92,7 @@ impl ProjectFleet<'_> {
                 message: format!(
                     "token {} is the last valid admin token and is required to administer this \
                      coordinator",
-                    shown(&record)
+                    display_name(&record)
                 ),
                 hint: "create another one first with `vigilmon token add --role admin`".to_owned(),
             }
@@ -122,7 +122,7 @@ impl ProjectFleet<'_> {
         self.remove_surplus().await
     }
 
-    pub(super) fn free_label(&self, label: &str, now: Time) -> Result<(), CommandError> {
+    pub(super) fn check_label_available(&self, label: &str, now: Time) -> Result<(), CommandError> {
         // The audit log must distinguish tokens from the built-in actors.
         let built_in = [Actor::coordinator(), Actor::slug_ping()];
         let is_reserved = built_in.iter().any(|actor| actor.name == label);
@@ -165,7 +165,7 @@ fn find(
     }
 }
 
-fn shown(record: &ApiTokenRecord) -> String {
+fn display_name(record: &ApiTokenRecord) -> String {
     match record.label.is_empty() {
         true => record.id.to_string(),
         false => format!("`{}`", record.label),

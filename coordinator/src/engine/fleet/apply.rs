@@ -57,7 +57,7 @@ impl ProjectFleet<'_> {
         let mut changes = plan_changes(by, &plan, self.context.clock.now());
         self.check_quotas(&changes)?;
         self.check_maintenance_limit(plan.silences.iter().map(|save| &save.now))?;
-        self.close_all(&plan.gone).await?;
+        self.close_monitors(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
         let now = self.context.clock.now();
         let to_remove: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
@@ -67,20 +67,20 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         for save in &plan.heartbeats {
             let saved = HeartbeatMessage::Saved(Arc::clone(&save.now));
-            self.tell_heartbeats(saved).await;
+            self.send_to_heartbeat_owner(saved).await;
         }
-        self.enter_plan(&plan);
+        self.apply_to_directory(&plan);
         if plan.silences.iter().any(|save| save.former.is_some()) {
             // An edit can release held notifications.
             self.context.notifier.silence_ended();
         }
-        self.forget_pings(closed).await?;
+        self.delete_pings(closed).await?;
         for save in &plan.channels {
             self.context.notifier.channel_changed(&save.now);
         }
         for save in &plan.monitors {
             let saved = ShardMessage::Saved(Arc::clone(&save.now));
-            self.tell(save.now.id, saved).await;
+            self.send_to_owner(save.now.id, saved).await;
         }
         self.update_dependents(&plan.references).await;
         let saved = plan
@@ -107,7 +107,7 @@ impl ProjectFleet<'_> {
     }
 
     /// Resolves the open incidents of monitors that are about to be removed.
-    pub(super) async fn close_all(&self, to_remove: &[Arc<Monitor>]) -> Result<(), Failure> {
+    pub(super) async fn close_monitors(&self, to_remove: &[Arc<Monitor>]) -> Result<(), Failure> {
         let mut waiting = Vec::with_capacity(to_remove.len());
         for monitor in to_remove {
             let (done, closed) = oneshot::channel();
@@ -115,7 +115,7 @@ impl ProjectFleet<'_> {
                 monitor: monitor.id,
                 done,
             };
-            self.tell(monitor.id, removed).await;
+            self.send_to_owner(monitor.id, removed).await;
             waiting.push(closed);
         }
         for closed in waiting {
@@ -124,7 +124,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn enter_plan(&self, plan: &Plan) {
+    fn apply_to_directory(&self, plan: &Plan) {
         let mut directory = self.directory.write();
         for save in &plan.regions {
             directory.put_region(save.now.clone());

@@ -25,7 +25,7 @@ const ALL_SHARDS: u64 = 0;
 type Deltas = BTreeMap<AgentId, (Vec<MonitorId>, Vec<MonitorId>)>;
 
 #[derive(Debug, Default)]
-struct Of {
+struct AgentAssignment {
     region: Option<Region>,
     first_seen: Option<Time>,
     lost_since: Option<Time>,
@@ -39,7 +39,7 @@ struct Of {
     revision: u64,
     digest: AssignmentDigest,
     /// Ordered for determinism.
-    set: BTreeMap<MonitorId, (Placement, Time)>,
+    monitors: BTreeMap<MonitorId, (Placement, Time)>,
 }
 
 /// The effects of a reassignment.
@@ -48,7 +48,7 @@ pub(crate) struct Reassigned {
     /// To be committed.
     pub(crate) changes: Vec<Change>,
     /// To be sent to the shard owners.
-    pub(crate) moved: Vec<AgentStatusChange>,
+    pub(crate) status_changes: Vec<AgentStatusChange>,
     /// To be sent to the agents.
     pub(crate) deltas: Vec<(AgentId, Delta)>,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Assignments {
     projects: Projects,
     epoch: Epoch,
     revision: u64,
-    agents: BTreeMap<AgentId, Of>,
+    agents: BTreeMap<AgentId, AgentAssignment>,
     checked_by: HashMap<MonitorId, Vec<AgentId>>,
     /// The pool from which all monitors of a region were assigned. Absent if they differ.
     applied: HashMap<Region, Pool>,
@@ -79,9 +79,9 @@ impl Assignments {
     /// Adds an agent, or updates its region and disconnection time.
     pub(crate) fn set_agent(&mut self, agent: AgentId, region: &Region, lost: Option<Time>) {
         let revision = self.revision;
-        let state = self.agents.entry(agent).or_insert_with(|| Of {
+        let state = self.agents.entry(agent).or_insert_with(|| AgentAssignment {
             revision,
-            ..Of::default()
+            ..AgentAssignment::default()
         });
         state.region = Some(region.clone());
         state.lost_since = lost;
@@ -200,7 +200,7 @@ impl Assignments {
             };
         };
         let monitors = state
-            .set
+            .monitors
             .values()
             .map(|(a, _)| Assigned::from(a.assignment()))
             .collect();
@@ -216,7 +216,9 @@ impl Assignments {
 
     /// The number of monitors assigned to an agent.
     pub(crate) fn count(&self, agent: AgentId) -> usize {
-        self.agents.get(&agent).map_or(0, |state| state.set.len())
+        self.agents
+            .get(&agent)
+            .map_or(0, |state| state.monitors.len())
     }
 
     /// The revision of an agent's assignment.
@@ -240,7 +242,7 @@ impl Assignments {
             region: region.clone(),
             status,
         };
-        state.set.keys().map(moved).collect()
+        state.monitors.keys().map(moved).collect()
     }
 
     /// Assigns the current versions of `monitors` to the current agents, and unassigns `removed`.
@@ -257,17 +259,17 @@ impl Assignments {
         let mut deltas: Deltas = BTreeMap::new();
         for monitor in monitors {
             self.record_unsupported(monitor);
-            let desired = self.wanted(monitor, &by_region);
-            self.deal(monitor.id, desired, now, &mut out, &mut deltas);
+            let desired = self.desired_placements(monitor, &by_region);
+            self.reconcile(monitor.id, desired, now, &mut out, &mut deltas);
         }
         for &monitor in removed {
-            self.deal(monitor, BTreeMap::new(), now, &mut out, &mut deltas);
+            self.reconcile(monitor, BTreeMap::new(), now, &mut out, &mut deltas);
             self.checked_by.remove(&monitor);
             for state in self.agents.values_mut() {
                 state.unsupported.remove(&monitor);
             }
         }
-        self.number(deltas, &mut out);
+        self.finish_revision(deltas, &mut out);
         out
     }
 
@@ -317,7 +319,7 @@ impl Assignments {
     }
 
     /// The agents that should check a monitor, with their placements.
-    fn wanted(
+    fn desired_placements(
         &self,
         monitor: &Arc<Monitor>,
         by_region: &BTreeMap<Region, Pool>,
@@ -339,8 +341,13 @@ impl Assignments {
             chosen.sort_by_key(|&agent| !pool.is_active(agent));
             let replicas = u16::try_from(chosen.len()).unwrap_or(u16::MAX);
             for (replica, agent) in (0..).zip(chosen) {
-                let placement =
-                    Placement::new(monitor, check_hash, region, (replica, replicas), public_only);
+                let placement = Placement::new(
+                    monitor,
+                    check_hash,
+                    region,
+                    (replica, replicas),
+                    public_only,
+                );
                 desired.extend(placement.map(|placement| (agent, (region.clone(), placement))));
             }
         }
@@ -348,7 +355,7 @@ impl Assignments {
     }
 
     /// Moves a monitor to the `desired` agents.
-    fn deal(
+    fn reconcile(
         &mut self,
         monitor: MonitorId,
         desired: BTreeMap<AgentId, (Region, Placement)>,
@@ -359,7 +366,7 @@ impl Assignments {
         self.withdraw(monitor, &desired, now, out, deltas);
         let checked_by = desired.keys().copied().collect();
         self.checked_by.insert(monitor, checked_by);
-        self.hand_over(monitor, desired, now, out, deltas);
+        self.assign(monitor, desired, now, out, deltas);
     }
 
     /// Unassigns a monitor from the agents that are not in `desired`.
@@ -376,7 +383,7 @@ impl Assignments {
             let Some(state) = self.agents.get_mut(agent) else {
                 continue;
             };
-            let Some((previous, from)) = state.set.remove(&monitor) else {
+            let Some((previous, from)) = state.monitors.remove(&monitor) else {
                 continue;
             };
             state.digest.remove(monitor, previous.spec_hash());
@@ -390,7 +397,7 @@ impl Assignments {
             let Some(region) = region else { continue };
             out.changes
                 .push(span(&previous, *agent, &region, from, Some(now)));
-            out.moved.push(AgentStatusChange {
+            out.status_changes.push(AgentStatusChange {
                 monitor,
                 agent: *agent,
                 region,
@@ -400,7 +407,7 @@ impl Assignments {
     }
 
     /// Assigns a monitor to the `desired` agents that lack its current version.
-    fn hand_over(
+    fn assign(
         &mut self,
         monitor: MonitorId,
         desired: BTreeMap<AgentId, (Region, Placement)>,
@@ -412,7 +419,7 @@ impl Assignments {
             let Some(state) = self.agents.get_mut(&agent) else {
                 continue;
             };
-            let existing = match state.set.get_mut(&monitor) {
+            let existing = match state.monitors.get_mut(&monitor) {
                 Some((previous, _)) if previous.spec_hash() == placement.spec_hash() => {
                     // Releases the previous version of the monitor.
                     *previous = placement;
@@ -439,9 +446,9 @@ impl Assignments {
                 .lost_since
                 .map_or(AgentStatus::Connected, AgentStatus::Lost);
             deltas.entry(agent).or_default().0.push(monitor);
-            state.set.insert(monitor, (placement, from));
+            state.monitors.insert(monitor, (placement, from));
             if existing.is_none() {
-                out.moved.push(AgentStatusChange {
+                out.status_changes.push(AgentStatusChange {
                     monitor,
                     agent,
                     region,
@@ -452,7 +459,7 @@ impl Assignments {
     }
 
     /// Allocates one new revision, and builds the delta of each agent whose assignment changed.
-    fn number(&mut self, deltas: Deltas, out: &mut Reassigned) {
+    fn finish_revision(&mut self, deltas: Deltas, out: &mut Reassigned) {
         if deltas.is_empty() {
             return;
         }
@@ -466,7 +473,9 @@ impl Assignments {
             state.revision = self.revision;
             let state = &self.agents[&agent];
             let position = self.position(self.revision, state.digest);
-            let upserts = upserts.iter().map(|id| state.set[id].0.assignment().into());
+            let upserts = upserts
+                .iter()
+                .map(|id| state.monitors[id].0.assignment().into());
             let delta = Delta::new(position, prev_revision, upserts, removes);
             out.deltas.push((agent, delta));
         }

@@ -14,12 +14,12 @@ use vigilmon_runtime::random;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
 use crate::store::{Change, DeliveryRecord};
 
 /// A new outbox entry that repeats a finished delivery with the same idempotency key and body. It
 /// sends no fallback copy.
-fn row_again(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
+fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
     let is_test = record.is_test();
     let message = record.message?;
     let subject = match record.incident {
@@ -48,7 +48,7 @@ impl ProjectFleet<'_> {
         kind: ChannelKind,
         options: ChannelOptions,
     ) -> Result<Channel, Failure> {
-        self.refuse_taken_channel(&name, None)?;
+        self.check_channel_name_available(&name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
         let id = ChannelId::new(at, random);
@@ -81,9 +81,9 @@ impl ProjectFleet<'_> {
     ) -> Result<Channel, Failure> {
         let mut channel = self.find_channel(reference)?;
         let former = channel.name.clone();
-        same_version(etag, channel.version, Object::Channel, reference)?;
+        check_etag(etag, channel.version, Object::Channel, reference)?;
         if let Some(name) = name {
-            self.refuse_taken_channel(&name, Some(channel.id))?;
+            self.check_channel_name_available(&name, Some(channel.id))?;
             channel.name = name;
         }
         if let Some(kind) = kind {
@@ -100,7 +100,7 @@ impl ProjectFleet<'_> {
         channel.version += 1;
         let saved = self.save_channel(by, "channel.update", channel).await?;
         if saved.name != former {
-            self.no_longer_failing(&former, self.context.clock.now())
+            self.resolve_channel_failing(&former, self.context.clock.now())
                 .await?;
         }
         Ok(saved)
@@ -108,7 +108,7 @@ impl ProjectFleet<'_> {
 
     /// Resolves the `channel_failing` incident of a name that is no longer used and so cannot
     /// recover.
-    async fn no_longer_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
+    async fn resolve_channel_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
         let key = project_key(self.project.id, ReasonCode::ChannelFailing, name.as_str());
         self.close_system(&key, now).await
     }
@@ -144,7 +144,7 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         self.directory.write().remove_channel(channel.id);
         self.publish_references(&updates);
-        self.no_longer_failing(&channel.name, now).await
+        self.resolve_channel_failing(&channel.name, now).await
     }
 
     pub(crate) async fn test_channel(
@@ -155,7 +155,7 @@ impl ProjectFleet<'_> {
         let channel = self.find_channel(reference)?;
         let now = self.context.clock.now();
         let nonce = format!("{:016x}", random::number());
-        let row = test_row(channel.id, &nonce, self.context.rows.next(), now);
+        let row = test_row(channel.id, &nonce, self.context.outbox_ids.next(), now);
         let key = row.key.clone();
         let object = format!("channel {}", channel.id);
         let changes = vec![
@@ -176,8 +176,8 @@ impl ProjectFleet<'_> {
     ) -> Result<u64, Failure> {
         let channel = self.find_channel(reference)?;
         let now = self.context.clock.now();
-        let id = self.context.rows.next();
-        let Some(row) = row_again(record, id, now) else {
+        let id = self.context.outbox_ids.next();
+        let Some(row) = resend_entry(record, id, now) else {
             return Err(CommandError::Refused {
                 message: "the content of this notification is not stored".to_owned(),
                 hint: "run `vigilmon incident show` to see what happened".to_owned(),
@@ -238,7 +238,7 @@ impl ProjectFleet<'_> {
         found.ok_or_else(|| not_found(Object::Channel, reference))
     }
 
-    fn refuse_taken_channel(
+    fn check_channel_name_available(
         &self,
         name: &Name,
         own: Option<ChannelId>,

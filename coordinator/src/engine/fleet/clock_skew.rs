@@ -35,7 +35,7 @@ impl ProjectFleet<'_> {
             self.health().skew_unknown_until = Duration::ZERO;
             let project = self.project.id;
             return self
-                .keep_system(Cause { project, ..cause }, joined, now)
+                .upsert_system(Cause { project, ..cause }, joined, now)
                 .await;
         }
         // Skew is not stored, so agents need time to report it again after a start.

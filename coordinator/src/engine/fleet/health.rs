@@ -159,7 +159,7 @@ impl Fleet {
         let removed = entries.extract_if(.., |id, _| projects.find(*id).is_none());
         if removed.count() > 0 {
             // The ID of a quarantined region may be used again.
-            self.tell_quarantined().await;
+            self.publish_quarantined().await;
         }
     }
 }

@@ -16,7 +16,7 @@ use vigilmon_runtime::random;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::store::Change;
 
@@ -33,7 +33,7 @@ impl ProjectFleet<'_> {
         paused: bool,
     ) -> Result<Arc<Heartbeat>, Failure> {
         let spec = self.directory.read().check_heartbeat(&draft, None)?;
-        self.refuse_taken(&spec.name, None)?;
+        self.check_name_available(&spec.name, None)?;
         self.check_ping_token(&token, None)?;
         let by_slug = self.directory.read().created_by_slug();
         if *by == Actor::slug_ping() && by_slug >= CREATED_BY_SLUG_MAX {
@@ -71,7 +71,7 @@ impl ProjectFleet<'_> {
             .directory
             .read()
             .check_heartbeat(&draft, Some(&former))?;
-        self.refuse_taken(&spec.name, Some(former.id))?;
+        self.check_name_available(&spec.name, Some(former.id))?;
         if let Some(token) = &token {
             self.check_ping_token(token, Some(former.id))?;
         }
@@ -122,7 +122,7 @@ impl ProjectFleet<'_> {
         self.publish_references(&updates);
         self.directory.write().remove_heartbeat(former.id);
         self.update_dependents(&updates).await;
-        self.forget_pings(closed).await?;
+        self.delete_pings(closed).await?;
         self.changed();
         Ok(())
     }
@@ -132,33 +132,36 @@ impl ProjectFleet<'_> {
     pub(super) async fn close_heartbeats(
         &self,
         heartbeats: &[Arc<Heartbeat>],
-    ) -> Result<Vec<Closed>, Failure> {
+    ) -> Result<Vec<ClosedHeartbeat>, Failure> {
         let mut waiting = Vec::with_capacity(heartbeats.len());
         for heartbeat in heartbeats {
             let (done, closed) = oneshot::channel();
             let heartbeat = heartbeat.id;
-            self.tell_heartbeats(HeartbeatMessage::Removed { heartbeat, done })
+            self.send_to_heartbeat_owner(HeartbeatMessage::Removed { heartbeat, done })
                 .await;
             waiting.push((heartbeat, closed));
         }
         let mut all = Vec::with_capacity(waiting.len());
         for (heartbeat, closed) in waiting {
             let bodies = closed.await.map_err(|_| CommandError::stopping())?;
-            all.push(Closed { heartbeat, bodies });
+            all.push(ClosedHeartbeat { heartbeat, bodies });
         }
         Ok(all)
     }
 
     /// Deletes the pings of removed heartbeats.
-    pub(super) async fn forget_pings(&self, heartbeats: Vec<Closed>) -> Result<(), Failure> {
-        for Closed { heartbeat, bodies } in heartbeats {
+    pub(super) async fn delete_pings(
+        &self,
+        heartbeats: Vec<ClosedHeartbeat>,
+    ) -> Result<(), Failure> {
+        for ClosedHeartbeat { heartbeat, bodies } in heartbeats {
             let removed = self.context.stores.history.remove_pings(heartbeat, bodies);
             removed.await.map_err(|e| Failure::Store(e.into()))?;
         }
         Ok(())
     }
 
-    pub(super) async fn tell_heartbeats(&self, message: HeartbeatMessage) {
+    pub(super) async fn send_to_heartbeat_owner(&self, message: HeartbeatMessage) {
         // Sending fails only while the engine is stopping.
         let _ = self.heartbeats.send(message).await;
     }
@@ -191,7 +194,7 @@ impl ProjectFleet<'_> {
         if let Some(updates) = &renamed {
             self.match_both_names(updates);
         }
-        self.tell_heartbeats(HeartbeatMessage::Saved(Arc::clone(&heartbeat)))
+        self.send_to_heartbeat_owner(HeartbeatMessage::Saved(Arc::clone(&heartbeat)))
             .await;
         self.directory.write().put_heartbeat(Arc::clone(&heartbeat));
         if let Some(updates) = &renamed {
@@ -214,7 +217,7 @@ impl ProjectFleet<'_> {
     }
 
     /// Monitors and heartbeats share one namespace.
-    pub(super) fn refuse_taken(
+    pub(super) fn check_name_available(
         &self,
         name: &Name,
         own: Option<MonitorId>,
@@ -235,13 +238,13 @@ impl ProjectFleet<'_> {
     ) -> Result<Arc<Heartbeat>, CommandError> {
         let found = self.directory.read().heartbeat(reference).cloned();
         let found = found.ok_or_else(|| not_found(Object::Heartbeat, reference))?;
-        same_version(etag, found.version, Object::Heartbeat, reference)?;
+        check_etag(etag, found.version, Object::Heartbeat, reference)?;
         Ok(found)
     }
 }
 
 /// A heartbeat that its owner has released for removal.
-pub(super) struct Closed {
+pub(super) struct ClosedHeartbeat {
     heartbeat: MonitorId,
     /// The pings whose bodies are stored.
     bodies: Vec<u64>,

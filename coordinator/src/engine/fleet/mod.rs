@@ -102,7 +102,7 @@ pub(crate) fn command<T: Send + 'static>(
             };
             let (response, ended) = match result {
                 Ok(value) => (Ok(value), Ok(())),
-                Err(Failure::Refused(error)) => (Err(error), Ok(())),
+                Err(Failure::Rejected(error)) => (Err(error), Ok(())),
                 Err(Failure::Store(error)) => {
                     let unavailable = CommandError::Unavailable(error.to_string());
                     (Err(unavailable), Err(error))
@@ -125,7 +125,7 @@ pub(crate) struct Fleet {
     assignments: Assignments,
     health: Health,
     /// When the monitors that cannot be evaluated were last reviewed.
-    looked_at: Time,
+    reviewed_at: Time,
     /// A skew that was confirmed before this time may date from before the start.
     skew_new_from: Time,
     steps: ClockSteps,
@@ -146,7 +146,7 @@ impl Fleet {
         let now = context.clock.now();
         Self {
             health: Health::load(&context),
-            looked_at: now,
+            reviewed_at: now,
             skew_new_from: now + WARM_UP,
             steps: ClockSteps::new(Arc::clone(&context.clock)),
             context,
@@ -165,7 +165,7 @@ impl Fleet {
         mut downtime: watch::Receiver<Option<OwnDowntimes>>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
-        agents::store(self.log_stored_windows().await)?;
+        agents::log_rejection(self.log_stored_windows().await)?;
         // Also process the downtime found at startup.
         downtime.mark_changed();
         let mut tick = tokio::time::interval(TICK);
@@ -186,13 +186,13 @@ impl Fleet {
                 Ok(()) = downtime.changed() => {
                     let known = downtime.borrow_and_update().clone();
                     if let Some(known) = known {
-                        agents::store(self.own_downtime(known).await)?;
+                        agents::log_rejection(self.own_downtime(known).await)?;
                     }
                 }
                 _ = tick.tick() => self.tick().await?,
                 _ = prune.tick() => {
-                    agents::store(self.in_default().prune_accounts().await)?;
-                    agents::store(self.prune_subscribers().await)?;
+                    agents::log_rejection(self.in_default().prune_accounts().await)?;
+                    agents::log_rejection(self.prune_subscribers().await)?;
                 }
             }
         }
@@ -217,7 +217,7 @@ impl Fleet {
         };
         self.health.clock_set(by_millis);
         self.assignments.clock_set(by_millis);
-        self.looked_at = self.looked_at.moved(by_millis);
+        self.reviewed_at = self.reviewed_at.moved(by_millis);
         for project in self.context.projects.all() {
             for agent in project.directory.write().agents_mut().values_mut() {
                 agent.since = agent.since.moved(by_millis);
@@ -241,7 +241,7 @@ impl Fleet {
     }
 
     /// Sends a message to a monitor's shard owner.
-    async fn tell(&self, monitor: MonitorId, message: ShardMessage) {
+    async fn send_to_owner(&self, monitor: MonitorId, message: ShardMessage) {
         // Sending fails only while the engine is stopping.
         let _ = self.owners[owner_of(monitor, self.owners.len())]
             .send(message)
@@ -317,13 +317,13 @@ impl DerefMut for ProjectFleet<'_> {
 /// The reason that a command failed.
 pub(crate) enum Failure {
     /// The command was rejected, and nothing changed.
-    Refused(CommandError),
+    Rejected(CommandError),
     /// The store failed: the process must end.
     Store(anyhow::Error),
 }
 
 impl<E: Into<CommandError>> From<E> for Failure {
     fn from(error: E) -> Self {
-        Self::Refused(error.into())
+        Self::Rejected(error.into())
     }
 }

@@ -14,7 +14,7 @@ use vigilmon_runtime::random;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
 use crate::engine::owner::ShardMessage;
 use crate::engine::trust::TargetPolicy;
 use crate::store::Change;
@@ -29,7 +29,7 @@ impl ProjectFleet<'_> {
     ) -> Result<Arc<Monitor>, Failure> {
         let project = self.project.settings();
         let spec = project.check_monitor(&draft, None, |draft| self.check(draft, None))?;
-        self.refuse_taken(&spec.name, None)?;
+        self.check_name_available(&spec.name, None)?;
         let now = self.context.clock.now();
         let (at, random) = random::for_id(now);
         let monitor = Monitor {
@@ -55,7 +55,7 @@ impl ProjectFleet<'_> {
             let (project, draft) = (self.project.settings(), edit(&former.spec)?);
             let check = |draft: &MonitorDraft| self.check(draft, Some(former.id));
             monitor.spec = project.check_monitor(&draft, Some(&former.spec), check)?;
-            self.refuse_taken(&monitor.spec.name, Some(former.id))?;
+            self.check_name_available(&monitor.spec.name, Some(former.id))?;
         }
         monitor.paused = paused.unwrap_or(former.paused);
         if monitor.spec == former.spec && monitor.paused == former.paused {
@@ -74,7 +74,7 @@ impl ProjectFleet<'_> {
         // Resolve the open incident first, so that a crash in between never leaves an incident
         // without its monitor.
         let (done, closed) = oneshot::channel();
-        self.tell(
+        self.send_to_owner(
             former.id,
             ShardMessage::Removed {
                 monitor: former.id,
@@ -138,7 +138,7 @@ impl ProjectFleet<'_> {
             self.match_both_names(updates);
         }
         self.directory.write().put_monitor(Arc::clone(&monitor));
-        self.tell(monitor.id, ShardMessage::Saved(Arc::clone(&monitor)))
+        self.send_to_owner(monitor.id, ShardMessage::Saved(Arc::clone(&monitor)))
             .await;
         if let Some(updates) = &renamed {
             self.finish_rename(updates).await;
@@ -170,7 +170,7 @@ impl ProjectFleet<'_> {
     fn find(&self, reference: &str, etag: Option<u64>) -> Result<Arc<Monitor>, CommandError> {
         let found = self.directory.read().monitor(reference).cloned();
         let found = found.ok_or_else(|| not_found(Object::Monitor, reference))?;
-        same_version(etag, found.version, Object::Monitor, reference)?;
+        check_etag(etag, found.version, Object::Monitor, reference)?;
         Ok(found)
     }
 }

@@ -27,7 +27,7 @@ impl ProjectFleet<'_> {
         match overload::cause(overloaded, self.project.id, now) {
             Some(cause) => {
                 let since = *self.health().overloaded_since.get_or_insert(now);
-                self.keep_system(cause, Some(since), now).await
+                self.upsert_system(cause, Some(since), now).await
             }
             None if is_uncertain => Ok(()),
             None => {

@@ -24,7 +24,7 @@ impl Fleet {
             match cause {
                 Some(cause) => {
                     let joined = known.and_then(|known| known.joined);
-                    fleet.keep_system(cause, joined, now).await?;
+                    fleet.upsert_system(cause, joined, now).await?;
                 }
                 None => {
                     fleet
@@ -48,14 +48,14 @@ fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
         true => format!(
             "pings may be lost: the HTTP server has been at its connection limit since {} UTC; \
              {count} due since then and triggered no alert",
-            moment(from),
+            format_time(from),
         ),
         false => format!(
             "the coordinator could not receive pings from {} to {} UTC ({}); {count} due in that \
              period and triggered no alert",
-            moment(from),
-            moment(to),
-            duration::format(seconds(to).since(seconds(from))),
+            format_time(from),
+            format_time(to),
+            duration::format(truncate_to_seconds(to).since(truncate_to_seconds(from))),
         ),
     };
     Some(Cause {
@@ -69,12 +69,12 @@ fn cause(project: ProjectId, known: &OwnDowntime) -> Option<Cause> {
 }
 
 /// Formats a time as `2026-03-01 10:02:03`.
-fn moment(at: Time) -> String {
+fn format_time(at: Time) -> String {
     let text = at.to_rfc3339();
     text.get(..19)
         .map_or(text.clone(), |cut| cut.replace('T', " "))
 }
 
-fn seconds(time: Time) -> Time {
+fn truncate_to_seconds(time: Time) -> Time {
     Time::from_secs(time.as_millis().div_euclid(1000))
 }

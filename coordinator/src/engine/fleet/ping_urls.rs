@@ -37,7 +37,7 @@ impl ProjectFleet<'_> {
         let former = self.find_heartbeat(reference, None)?;
         let now = self.context.clock.now();
         if !overlap.is_zero() {
-            refuse_third(&former, now)?;
+            check_no_active_overlap(&former, now)?;
         }
         let current = former.tokens.iter().find(|token| token.until.is_none());
         let current = current.filter(|_| !overlap.is_zero()).cloned();
@@ -98,7 +98,7 @@ impl ProjectFleet<'_> {
 
 /// At most two ping URLs are valid. Rejects a rotation that would implicitly cut an earlier overlap
 /// short.
-fn refuse_third(former: &Heartbeat, now: Time) -> Result<(), CommandError> {
+fn check_no_active_overlap(former: &Heartbeat, now: Time) -> Result<(), CommandError> {
     let valid = former.tokens.iter().filter(|token| token.is_good(now));
     match valid.filter_map(|token| token.until).max() {
         None => Ok(()),

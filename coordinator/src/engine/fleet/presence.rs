@@ -55,7 +55,11 @@ impl ProjectHealth {
 
 impl ProjectFleet<'_> {
     /// Call this after an agent in one of the project's own regions has connected or disconnected.
-    pub(super) async fn presence_of(&mut self, region: &Region, now: Time) -> Result<(), Failure> {
+    pub(super) async fn update_presence(
+        &mut self,
+        region: &Region,
+        now: Time,
+    ) -> Result<(), Failure> {
         // The other projects follow in the next tick, so that the agent does not wait for them.
         self.fleet.health.shared_agents_changed |= self.project.id.is_default();
         let count = self.directory.read().connected_agents(region);

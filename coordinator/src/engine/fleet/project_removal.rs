@@ -41,7 +41,7 @@ impl ProjectFleet<'_> {
             ..Routing::default()
         };
         self.context.projects.publish(&self.project, silent);
-        self.close_all(&monitors).await?;
+        self.close_monitors(&monitors).await?;
         let closed = self.close_heartbeats(&heartbeats).await?;
         let uncounted: Vec<_> = monitors
             .iter()
@@ -91,7 +91,7 @@ impl ProjectFleet<'_> {
         }
         self.context.notifier.silence_ended();
         tracing::info!(project = name, "project removed");
-        self.forget_pings(closed).await
+        self.delete_pings(closed).await
     }
 
     /// Describes what the project contains, or fails if that prevents its removal.

@@ -31,7 +31,7 @@ impl ProjectFleet<'_> {
         }
         // The token that a replaced file contained stays valid and keeps its name.
         let (mut label, mut number) = (file.name.clone(), 1);
-        while self.free_label(&label, now).is_err() {
+        while self.check_label_available(&label, now).is_err() {
             number += 1;
             label = format!("{}-{number}", file.name);
         }

@@ -69,12 +69,12 @@ impl Fleet {
             }
         }
         if changed {
-            self.tell_quarantined().await;
+            self.publish_quarantined().await;
         }
         self.report_shared_regions(&outvoted, now).await
     }
 
-    pub(super) async fn tell_quarantined(&self) {
+    pub(super) async fn publish_quarantined(&self) {
         let regions = self.health.quarantined();
         for owner in self.owners.iter() {
             // Sending fails only while the engine is stopping.
@@ -289,8 +289,9 @@ impl ProjectFleet<'_> {
             0 => "monitors of other projects".to_owned(),
             count => counted(count, "monitor"),
         };
-        let summary =
-            format!("{display_name} is quarantined: {failed} failed there while up in the other regions");
+        let summary = format!(
+            "{display_name} is quarantined: {failed} failed there while up in the other regions"
+        );
         let cause = self.region_cause(region, summary, names, now);
         self.save_quarantine(cause, vec![region.clone()], now).await
     }
@@ -308,7 +309,8 @@ impl ProjectFleet<'_> {
             1 => "; 1 monitor is unknown".to_owned(),
             count => format!("; {count} monitors are unknown"),
         };
-        let summary = format!("{display_name} is blind: its reference targets are unreachable{unknown}");
+        let summary =
+            format!("{display_name} is blind: its reference targets are unreachable{unknown}");
         let cause = self.region_cause(region, summary, names, since);
         self.save_quarantine(cause, Vec::new(), now).await
     }

@@ -79,7 +79,7 @@ impl ProjectFleet<'_> {
         let _ = views(&self.owners, &self.directory, Some(&[])).await;
         let (reply, processed) = oneshot::channel();
         let of = Some(Vec::new());
-        self.tell_heartbeats(HeartbeatMessage::Views { of, reply })
+        self.send_to_heartbeat_owner(HeartbeatMessage::Views { of, reply })
             .await;
         let _ = processed.await;
         self.publish_references(updates);
@@ -94,11 +94,11 @@ impl ProjectFleet<'_> {
     pub(super) async fn update_dependents(&self, updates: &Updates) {
         for monitor in &updates.monitors {
             let saved = ShardMessage::Saved(Arc::clone(monitor));
-            self.tell(monitor.id, saved).await;
+            self.send_to_owner(monitor.id, saved).await;
         }
         for heartbeat in &updates.heartbeats {
             let saved = HeartbeatMessage::Saved(Arc::clone(heartbeat));
-            self.tell_heartbeats(saved).await;
+            self.send_to_heartbeat_owner(saved).await;
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::store::{Change, RegionRecord};
 
 /// Maximum number of names per object type in a "region is in use" error.
-const NAMED_MAX: usize = 5;
+const LISTED_MAX: usize = 5;
 const UNASSIGN_ELSEWHERE: &str =
     "remove the region from the monitors of those projects (`--project NAME region unassign`)";
 
@@ -107,7 +107,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         self.known_region(region)?;
         let now = self.context.clock.now();
-        self.unused(region, now)?;
+        self.check_region_unused(region, now)?;
         let object = format!("region {region}");
         let changes = vec![
             Change::RemoveRegion(region.clone()),
@@ -172,13 +172,13 @@ impl ProjectFleet<'_> {
             format!(
                 "{} in {}",
                 counted(monitors, "monitor"),
-                some("project", &names)
+                list_names("project", &names)
             )
         })
     }
 
     /// Fails with a list of everything that uses the region.
-    fn unused(&self, region: &Region, now: Time) -> Result<(), CommandError> {
+    fn check_region_unused(&self, region: &Region, now: Time) -> Result<(), CommandError> {
         let elsewhere = self.use_by_other_projects(region);
         let directory = self.directory.read();
         let monitors = directory
@@ -213,7 +213,7 @@ impl ProjectFleet<'_> {
         }
         let mut named: Vec<_> = users
             .iter()
-            .map(|(noun, names, _)| some(noun, names))
+            .map(|(noun, names, _)| list_names(noun, names))
             .collect();
         let mut hints: Vec<_> = users.iter().map(|(_, _, hint)| *hint).collect();
         if let Some(elsewhere) = elsewhere {
@@ -228,8 +228,8 @@ impl ProjectFleet<'_> {
 }
 
 /// Formats a list such as `monitors a, b and 3 more`.
-fn some(noun: &str, names: &[String]) -> String {
-    let shown = names.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>();
+fn list_names(noun: &str, names: &[String]) -> String {
+    let shown = names.iter().take(LISTED_MAX).cloned().collect::<Vec<_>>();
     let more = names.len() - shown.len();
     let rest = match more {
         0 => String::new(),

@@ -9,7 +9,7 @@ use vigilmon_runtime::random;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
 use crate::store::Change;
 
 impl ProjectFleet<'_> {
@@ -34,7 +34,7 @@ impl ProjectFleet<'_> {
             .route(route.name.as_str())
             .map(|r| r.id);
         if named.is_some() && named != former.as_ref().map(|f| f.id) {
-            return Err(taken(&route.name).into());
+            return Err(name_taken(&route.name).into());
         }
         let (at, random) = random::for_id(now);
         route.id = former
@@ -81,12 +81,12 @@ impl ProjectFleet<'_> {
     fn find_route(&self, id: RouteId, etag: Option<u64>) -> Result<Route, CommandError> {
         let found = self.directory.read().routes().get(&id).cloned();
         let found = found.ok_or_else(|| not_found(Object::Route, &id.to_string()))?;
-        same_version(etag, found.version, Object::Route, found.name.as_str())?;
+        check_etag(etag, found.version, Object::Route, found.name.as_str())?;
         Ok(found)
     }
 }
 
-fn taken(name: &Name) -> CommandError {
+fn name_taken(name: &Name) -> CommandError {
     CommandError::Exists {
         object: Object::Route,
         name: name.as_str().to_owned(),

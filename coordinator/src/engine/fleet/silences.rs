@@ -35,7 +35,7 @@ impl ProjectFleet<'_> {
         self.check_maintenance_limit(std::iter::once(&silence))?;
         let mut changes = vec![
             Change::PutSilence(Box::new(silence.clone())),
-            audited(by, "create", &silence, now),
+            audit_entry(by, "create", &silence, now),
         ];
         let mut evicted = None;
         if all.len() >= SILENCES_MAX {
@@ -79,7 +79,7 @@ impl ProjectFleet<'_> {
             true => Change::PutSilence(Box::new(silence.clone())),
             false => Change::RemoveSilence(silence.id),
         };
-        self.commit(vec![change, audited(by, "remove", &silence, now)])
+        self.commit(vec![change, audit_entry(by, "remove", &silence, now)])
             .await?;
         match has_begun {
             true => self.directory.write().put_silence(silence.clone()),
@@ -98,7 +98,7 @@ fn find(all: &[Silence], reference: &str, now: Time) -> Option<usize> {
     })
 }
 
-fn audited(by: &Actor, verb: &str, silence: &Silence, now: Time) -> Change {
+fn audit_entry(by: &Actor, verb: &str, silence: &Silence, now: Time) -> Change {
     let (action, object) = (
         format!("{}.{verb}", silence.kind()),
         format!("{} {}", silence.kind(), silence.id),

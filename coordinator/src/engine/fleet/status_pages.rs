@@ -11,7 +11,7 @@ use vigilmon_runtime::random;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
-use crate::engine::command::{Actor, CommandError, Object, not_found, same_version};
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
 use crate::engine::directory::PublicPage;
 use crate::store::Change;
 
@@ -38,7 +38,7 @@ impl ProjectFleet<'_> {
                     let found =
                         found.ok_or_else(|| not_found(Object::StatusPage, &id.to_string()))?;
                     let name = found.page.slug.as_str();
-                    same_version(etag, found.page.version, Object::StatusPage, name)?;
+                    check_etag(etag, found.page.version, Object::StatusPage, name)?;
                     Some(&found.page)
                 }
             };
@@ -68,7 +68,7 @@ impl ProjectFleet<'_> {
         self.context.projects.check_unique(&page)?;
         let changes = vec![
             Change::PutStatusPage(Box::new(page.clone())),
-            self.noted(by, action, &page),
+            self.page_audit_entry(by, action, &page),
         ];
         self.commit(changes).await?;
         self.directory.write().put_status_page(page.clone());
@@ -85,14 +85,14 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         let public = self.find_status_page(reference)?;
         let page = &public.page;
-        same_version(etag, page.version, Object::StatusPage, reference)?;
+        check_etag(etag, page.version, Object::StatusPage, reference)?;
         let posts = public.posts.iter();
         let mut changes: Vec<Change> = posts
             .map(|post| Change::RemovePost(page.id, post.number))
             .collect();
         changes.extend(self.directory.read().subscriber_deletions(page.id));
         changes.push(Change::RemoveStatusPage(page.id));
-        changes.push(self.noted(by, "status_page.remove", page));
+        changes.push(self.page_audit_entry(by, "status_page.remove", page));
         self.commit(changes).await?;
         self.directory.write().remove_status_page(page.id);
         self.changed();
@@ -109,7 +109,11 @@ impl ProjectFleet<'_> {
     ) -> Result<Post, Failure> {
         let text = status_page::text(text).map_err(|message| {
             let mut problems = Problems::none();
-            problems.add("text", message, "enter a message of at most 4,000 characters");
+            problems.add(
+                "text",
+                message,
+                "enter a message of at most 4,000 characters",
+            );
             problems
         })?;
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
@@ -127,7 +131,7 @@ impl ProjectFleet<'_> {
         let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old.number)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));
         changes.push(Change::PutStatusPage(Box::new(public.page.clone())));
-        changes.push(self.noted(by, "status_page.post", &public.page));
+        changes.push(self.page_audit_entry(by, "status_page.post", &public.page));
         self.commit(changes).await?;
         self.directory.write().put_public_page(public);
         self.changed();
@@ -148,7 +152,7 @@ impl ProjectFleet<'_> {
         }
         let changes = vec![
             Change::RemovePost(public.page.id, number),
-            self.noted(by, "status_page.remove_post", &public.page),
+            self.page_audit_entry(by, "status_page.remove_post", &public.page),
         ];
         self.commit(changes).await?;
         self.directory.write().put_public_page(public);
@@ -156,7 +160,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    pub(super) fn noted(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
+    pub(super) fn page_audit_entry(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
         let object = format!("status_page {}", page.id);
         let now = self.context.clock.now();
         audit::entry(by, action, &object, page.slug.as_str(), "", now)

@@ -196,7 +196,7 @@ impl ProjectFleet<'_> {
             project: ProjectId::DEFAULT,
         };
         match self.is_open(code, &cause.about) {
-            true => self.keep_system(cause, None, now).await,
+            true => self.upsert_system(cause, None, now).await,
             false => self.open_system(cause, now).await,
         }
     }

@@ -71,7 +71,7 @@ impl ProjectFleet<'_> {
             subscriber.map(|it| it.number)
         };
         let number = number.ok_or_else(|| not_found(Object::Subscriber, email.as_str()))?;
-        let entry = self.noted(by, "status_page.remove_subscriber", page);
+        let entry = self.page_audit_entry(by, "status_page.remove_subscriber", page);
         let changes = vec![SubscriberChange::Remove(number)];
         self.commit_subscribers(page.id, changes, Some(entry)).await
     }

@@ -23,7 +23,7 @@ use crate::engine::pending_commit::PendingCommit;
 use crate::store::Change;
 
 /// How long a project other than `default` remembers when a cause's last incident ended.
-const CAUSE_KEPT: Duration = Duration::from_hours(1);
+const CAUSE_RETENTION: Duration = Duration::from_hours(1);
 
 impl ProjectFleet<'_> {
     pub(crate) async fn channel_failing(
@@ -99,7 +99,7 @@ impl ProjectFleet<'_> {
         self.system.retain(|key, log| {
             let is_recent = log
                 .last_ended_at
-                .is_some_and(|at| now.since(at) < CAUSE_KEPT);
+                .is_some_and(|at| now.since(at) < CAUSE_RETENTION);
             log.open.is_some() || is_recent || *key == counter || !key.starts_with(&counter)
         });
         counter
@@ -108,7 +108,7 @@ impl ProjectFleet<'_> {
     /// Opens the incident for a cause whose affected set changes over time, or updates the open one
     /// without a notification. After a manual resolution, a new incident opens only if `joined`,
     /// the time of the latest addition, is later.
-    pub(super) async fn keep_system(
+    pub(super) async fn upsert_system(
         &mut self,
         cause: Cause,
         joined: Option<Time>,
@@ -118,12 +118,12 @@ impl ProjectFleet<'_> {
         let incidents = self.system.get_mut(&key);
         let Some(open) = incidents.and_then(|incidents| incidents.open.as_mut()) else {
             let all = self.project.incidents.all();
-            let closed = all.iter().filter(|i| was_closed_by_hand(i, cause.code));
+            let closed = all.iter().filter(|i| was_resolved_manually(i, cause.code));
             let last = closed.max_by_key(|i| i.resolved_at);
             // If that time is unknown, compare the names with those already reported.
             let unknown = joined == Some(Time::EPOCH);
             let was_reported = last.is_some_and(|last| {
-                joined <= last.resolved_at && (!unknown || names_all(last, &cause))
+                joined <= last.resolved_at && (!unknown || lists_all_affected(last, &cause))
             });
             if !was_reported {
                 return self.open_system(cause, now).await;
@@ -206,7 +206,7 @@ impl ProjectFleet<'_> {
         if !changed.is_open() {
             // This has no effect on a region of another project.
             self.health().quarantine.dismiss(&changed);
-            self.tell_quarantined().await;
+            self.publish_quarantined().await;
         }
         Ok(*changed)
     }
@@ -230,7 +230,7 @@ impl ProjectFleet<'_> {
         }
         let commit = out.commit(&self.context, |_| None).await;
         commit.map_err(Failure::Store)?;
-        out.hand_over(&self.context, || {});
+        out.publish(&self.context, || {});
         Ok(())
     }
 
@@ -256,7 +256,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         let routing = self.system_routing(&incident);
         let rows = plan(&mut incident, &[], &routing, now, &mut || {
-            self.context.rows.next()
+            self.context.outbox_ids.next()
         });
         changes.push(Change::PutIncident(Box::new(incident.clone())));
         changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
@@ -283,7 +283,7 @@ impl ProjectFleet<'_> {
 }
 
 /// Whether a system incident lists everything that a cause affects.
-fn names_all(incident: &Incident, cause: &Cause) -> bool {
+fn lists_all_affected(incident: &Incident, cause: &Cause) -> bool {
     let Subject::System(facts) = &incident.subject else {
         return false;
     };
@@ -291,7 +291,7 @@ fn names_all(incident: &Incident, cause: &Cause) -> bool {
     listed.all(|name| facts.affected.contains(name))
 }
 
-fn was_closed_by_hand(incident: &Incident, code: ReasonCode) -> bool {
+fn was_resolved_manually(incident: &Incident, code: ReasonCode) -> bool {
     incident.reason.code == code
         && matches!(incident.subject, Subject::System(_))
         && incident.resolution == Some(Resolution::Forced)

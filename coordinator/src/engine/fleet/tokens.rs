@@ -98,7 +98,7 @@ impl ProjectFleet<'_> {
             audit::entry(by, "agent_token.revoke", &object, &record.label, "", now),
         ];
         let region = record.region.clone();
-        self.let_go(&agents, &region, changes, now).await?;
+        self.revoke_agents(&agents, &region, changes, now).await?;
         self.directory.write().put_agent_token(record.clone());
         Ok(record)
     }
@@ -117,7 +117,7 @@ impl ProjectFleet<'_> {
         let object = format!("agent {}", record.id);
         let name = record.name.as_str();
         let changes = vec![audit::entry(by, "agent.revoke", &object, name, "", now)];
-        self.let_go(&[record.id], &record.region, changes, now)
+        self.revoke_agents(&[record.id], &record.region, changes, now)
             .await?;
         let after = self.directory.read().agents().get(&record.id).cloned();
         Ok(Box::new(after.unwrap_or(found)))
@@ -125,7 +125,7 @@ impl ProjectFleet<'_> {
 
     /// Revokes agents of a region in one commit with `changes`, then closes their sessions and
     /// publishes the reassignment.
-    async fn let_go(
+    async fn revoke_agents(
         &mut self,
         agents: &[AgentId],
         region: &Region,
@@ -140,11 +140,11 @@ impl ProjectFleet<'_> {
         changes.extend(reassigned.changes.iter().cloned());
         self.commit(changes).await?;
         for &agent in agents {
-            self.tell_agent_status(agent, AgentStatus::Revoked).await;
+            self.publish_agent_status(agent, AgentStatus::Revoked).await;
             self.context.dispatch.close(agent, Leave::Revoked);
         }
         self.announce(reassigned).await;
-        self.presence_of(region, now).await
+        self.update_presence(region, now).await
     }
 
     fn revoked_records(&self, agents: &[AgentId], now: Time) -> Vec<Change> {

@@ -27,12 +27,12 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(15);
 type Views = HashMap<MonitorId, View>;
 
 impl Fleet {
-    pub(super) async fn look_for_unjudged(&mut self, now: Time) -> Result<(), Failure> {
+    pub(super) async fn review_all_unjudged(&mut self, now: Time) -> Result<(), Failure> {
         self.review_outages(now).await?;
-        if now.since(self.looked_at) < REVIEW_INTERVAL {
+        if now.since(self.reviewed_at) < REVIEW_INTERVAL {
             return Ok(());
         }
-        self.looked_at = now;
+        self.reviewed_at = now;
         let projects = self.health.projects.values();
         let unknown: Vec<_> = projects
             .map(|it| (Arc::clone(&it.project), unknown_monitors(&it.project)))
@@ -68,7 +68,7 @@ impl ProjectFleet<'_> {
             Report::Same => Ok(()),
             Report::This { cause, joined } => {
                 let project = self.project.id;
-                self.keep_system(Cause { project, ..cause }, Some(joined), now)
+                self.upsert_system(Cause { project, ..cause }, Some(joined), now)
                     .await
             }
             Report::Nothing => {
@@ -121,7 +121,7 @@ fn take_views(
     let taken = ids.into_iter().filter_map(|id| all.remove_entry(&id));
     let mut views: Views = taken.collect();
     if !views.is_empty() && !project.id.is_default() {
-        project.directory.read().explain(&mut views);
+        project.directory.read().explain_abstentions(&mut views);
     }
     views
 }

@@ -25,9 +25,9 @@ use crate::engine::trust::TargetPolicy;
 use crate::tls::client_certificate;
 
 /// Maximum number of pending on-demand checks.
-const WAITING_MAX: usize = 1000;
+const PENDING_MAX: usize = 1000;
 /// How long to wait for a result beyond the check's timeout.
-const ANSWER_SLACK: Duration = Duration::from_secs(5);
+const RESPONSE_GRACE: Duration = Duration::from_secs(5);
 
 /// The target of an on-demand check.
 #[derive(Clone, Debug)]
@@ -48,7 +48,7 @@ pub struct CheckRow {
     pub result: Result<CheckResult, Reason>,
 }
 
-struct Waiting {
+struct PendingCheck {
     region: Region,
     agent: (AgentId, Name),
     rows: mpsc::Sender<CheckRow>,
@@ -58,13 +58,13 @@ struct Waiting {
 
 /// The pending on-demand checks, by nonce.
 #[derive(Clone, Default)]
-pub(crate) struct Answers(Arc<Mutex<HashMap<u64, Waiting>>>);
+pub(crate) struct PendingChecks(Arc<Mutex<HashMap<u64, PendingCheck>>>);
 
-impl Answers {
+impl PendingChecks {
     /// Delivers a result to the waiting caller. Late results are dropped.
-    pub(crate) fn give(&self, nonce: u64, result: Result<CheckResult, Reason>) {
+    pub(crate) fn complete(&self, nonce: u64, result: Result<CheckResult, Reason>) {
         let waiting = self.lock().remove(&nonce);
-        if let Some(Waiting {
+        if let Some(PendingCheck {
             region,
             agent,
             rows,
@@ -87,7 +87,7 @@ impl Answers {
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Waiting>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<u64, PendingCheck>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -109,10 +109,10 @@ impl Handle {
             }
             CheckTarget::Inline(draft) => (self.check_draft(&draft)?, None),
         };
-        if self.answers.lock().len() + spec.regions.len() > WAITING_MAX {
+        if self.pending_checks.lock().len() + spec.regions.len() > PENDING_MAX {
             return Err(CommandError::Refused {
                 message: format!(
-                    "the limit of {WAITING_MAX} pending on-demand checks has been reached"
+                    "the limit of {PENDING_MAX} pending on-demand checks has been reached"
                 ),
                 hint: "try again in a moment".to_owned(),
             });
@@ -129,7 +129,7 @@ impl Handle {
                     .projects
                     .is_public_only(self.project.id, region),
             });
-            match self.ask(region, &check_spec, saved, &rows) {
+            match self.request_check(region, &check_spec, saved, &rows) {
                 Ok(nonce) => nonces.push(nonce),
                 Err(reason) => {
                     let row = CheckRow {
@@ -141,8 +141,8 @@ impl Handle {
                 }
             }
         }
-        let pending = self.answers.clone();
-        let max_wait = spec.timeout + ANSWER_SLACK;
+        let pending = self.pending_checks.clone();
+        let max_wait = spec.timeout + RESPONSE_GRACE;
         let stop = self.tasks.stop_token();
         self.tasks
             .spawn("check answers", Policy::BestEffort, async move {
@@ -153,7 +153,7 @@ impl Handle {
                         ReasonCode::AgentOverload,
                         "the agent did not respond in time",
                     );
-                    pending.give(nonce, Err(timed_out));
+                    pending.complete(nonce, Err(timed_out));
                 }
                 Ok(())
             });
@@ -187,7 +187,7 @@ impl Handle {
         })
     }
 
-    fn ask(
+    fn request_check(
         &self,
         region: &Region,
         check_spec: &Arc<CheckSpec>,
@@ -195,17 +195,18 @@ impl Handle {
         rows: &mpsc::Sender<CheckRow>,
     ) -> Result<u64, Reason> {
         let agent = self.directory.read().in_region(region, |directory| {
-            let agent = directory.capable_agent(region, |has| check_spec.missing_capability(has))?;
+            let agent =
+                directory.capable_agent(region, |has| check_spec.missing_capability(has))?;
             Ok::<_, Reason>((agent.record.id, agent.record.name.clone()))
         })?;
         let nonce = random::number();
-        let waiting = Waiting {
+        let waiting = PendingCheck {
             region: region.clone(),
             agent: agent.clone(),
             rows: rows.clone(),
             saved: saved.map(|id| (id, self.owners[owner_of(id, self.owners.len())].clone())),
         };
-        self.answers.lock().insert(nonce, waiting);
+        self.pending_checks.lock().insert(nonce, waiting);
         let request = CheckNow {
             nonce,
             count: 1,
@@ -215,10 +216,10 @@ impl Handle {
             what: Target::Inline(Some(Arc::clone(check_spec))),
             answer: true,
         };
-        if self.context.dispatch.ask(agent.0, request) {
+        if self.context.dispatch.request_check(agent.0, request) {
             return Ok(nonce);
         }
-        self.answers.lock().remove(&nonce);
+        self.pending_checks.lock().remove(&nonce);
         Err(Reason::new(
             ReasonCode::RegionLost,
             "the agent in this region disconnected",

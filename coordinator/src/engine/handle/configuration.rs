@@ -130,8 +130,10 @@ impl Handle {
         draft: RouteDraft,
         replaces: Option<(RouteId, Option<u64>)>,
     ) -> Result<Route, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.save_route(&by, draft, replaces).await }))
-            .await
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.save_route(&by, draft, replaces).await })
+        })
+        .await
     }
 
     /// Removes a route.
@@ -190,12 +192,12 @@ impl Handle {
         mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
-        self.note_foreign_regions(current, wanted, &mut earlier);
+        self.check_foreign_regions(current, wanted, &mut earlier);
         let routing = self.routing();
         let local = self.context.probe_addresses.as_deref();
         let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
         let input = PlanInput {
-            on: current,
+            current,
             addresses,
             now: self.context.clock.now(),
             public_url: without_project(&routing.public_url, self.project.id),
@@ -214,7 +216,12 @@ impl Handle {
     }
 
     /// A shared region may be listed, but not changed. Other regions of other projects are rejected.
-    fn note_foreign_regions(&self, current: &Configuration, wanted: &Wanted, problems: &mut Problems) {
+    fn check_foreign_regions(
+        &self,
+        current: &Configuration,
+        wanted: &Wanted,
+        problems: &mut Problems,
+    ) {
         for (index, one) in wanted.regions.iter().enumerate() {
             let Ok(region) = Region::parse(&one.name) else {
                 continue;
@@ -230,7 +237,11 @@ impl Handle {
                         "remove this key",
                     );
                 }
-            } else if let Err(error) = self.context.projects.check_region_id(current.project, &region) {
+            } else if let Err(error) = self
+                .context
+                .projects
+                .check_region_id(current.project, &region)
+            {
                 let field = format!("regions[{index}].name");
                 problems.add(field, error.to_string(), "choose another region ID");
             }

@@ -39,7 +39,6 @@ impl HandedOver {
 }
 
 impl Handle {
-
     /// Opens an agent's session and returns its assignment. Updates are sent through `sender`.
     ///
     /// # Errors
@@ -191,6 +190,6 @@ impl Handle {
 
     /// Delivers the result of an on-demand check to the waiting caller.
     pub fn answer(&self, nonce: u64, result: Result<CheckResult, Reason>) {
-        self.answers.give(nonce, result);
+        self.pending_checks.complete(nonce, result);
     }
 }

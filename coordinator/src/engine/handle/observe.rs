@@ -87,7 +87,7 @@ impl Handle {
             return Err(CommandError::stopping());
         }
         let incidents = self.incidents(true).into_iter();
-        let (check_now_refused, check_now_undelivered) = self.context.dispatch.refused();
+        let (check_now_refused, check_now_undelivered) = self.context.dispatch.dropped_checks();
         let mut snapshot = Snapshot {
             open_incidents: incidents.map(|open| (open.scope, open.severity)).collect(),
             check_now_refused,

@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_survives_its_page_token() {
+    fn a_cursor_round_trips_through_its_page_token() {
         let place = IncidentPlace {
             decided: Time::from_secs(5),
             id: IncidentId::from_bytes([3; 16]),

@@ -14,7 +14,7 @@ use vigilmon_common::uptime::{DAY, Span};
 
 use super::Handle;
 use crate::engine::command::CommandError;
-use crate::engine::janitor::RAW_KEPT;
+use crate::engine::janitor::RAW_RETENTION;
 use crate::engine::owner::views;
 use crate::engine::trust::Throttled;
 use crate::store::{AssignmentSpan, StoreError};
@@ -97,7 +97,7 @@ impl Handle {
             proposed,
             period,
             // Results are deleted by whole days, and retention can be delayed by another day.
-            retained_since: period.to - (RAW_KEPT + DAY * 2),
+            retained_since: period.to - (RAW_RETENTION + DAY * 2),
             assignments: &assignments,
             incidents: &incidents,
             routing: &self.project.routing(),

@@ -48,7 +48,7 @@ impl Handle {
             let directory = self.directory.read();
             ids.iter().map(|id| directory.watched_since(*id)).collect()
         };
-        let judged: Vec<_> = ids.iter().map(|id| self.judged(*id)).collect();
+        let judged: Vec<_> = ids.iter().map(|id| self.evaluability(*id)).collect();
         // An outage is numbered and measured from its start, which can precede the first day.
         self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
             let all = ids.iter().zip(created).zip(judged);

@@ -12,7 +12,7 @@ use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, Upt
 use super::Handle;
 use crate::engine::command::CommandError;
 use crate::engine::older_marks::OlderMarks;
-use crate::engine::uptime::{close_unjudged, of_heartbeat, of_monitor};
+use crate::engine::uptime::{close_unevaluated, of_heartbeat, of_monitor};
 
 /// Recent uptime, with one value for each period of [`LATELY`].
 pub type UptimeLately = [Uptime; LATELY.len()];
@@ -28,7 +28,7 @@ pub struct Watched {
 impl Handle {
     /// Stores the marks that a shutdown would store, so that a backup has the current figures.
     pub(crate) async fn checkpoint_uptime(&self) -> Result<(), CommandError> {
-        let stored = close_unjudged(&self.context).await;
+        let stored = close_unevaluated(&self.context).await;
         stored.map_err(|error| CommandError::Unavailable(error.to_string()))
     }
 
@@ -75,7 +75,10 @@ impl Handle {
             from: now - back,
             to: now,
         });
-        let evaluable: Vec<Judged> = created.iter().map(|(id, _)| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = created
+            .iter()
+            .map(|(id, _)| self.evaluability(*id))
+            .collect();
         self.read_uptime(now - IN_MEMORY, now, |log| {
             let figures = created.into_iter().zip(evaluable);
             figures
@@ -93,7 +96,10 @@ impl Handle {
             from: now - period,
             to: now,
         };
-        let evaluable: Vec<Judged> = targets.iter().map(|(id, _)| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = targets
+            .iter()
+            .map(|(id, _)| self.evaluability(*id))
+            .collect();
         self.read_uptime(span.from, now, |log| {
             let uptime = |(&(id, created), evaluable): (&(MonitorId, Time), Judged)| {
                 let [uptime] = log.of(id, created, evaluable, [span]);
@@ -108,7 +114,11 @@ impl Handle {
     ///
     /// # Errors
     /// The history store failed.
-    pub async fn uptime(&self, targets: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError> {
+    pub async fn uptime(
+        &self,
+        targets: &[Watched],
+        span: Span,
+    ) -> Result<Vec<Uptime>, CommandError> {
         self.uptime_page(targets, span, false).await
     }
 
@@ -125,7 +135,7 @@ impl Handle {
         if span.from < now - IN_MEMORY {
             older = self.older_marks(span.from, is_continued).await?.of(&ids);
         }
-        let evaluable: Vec<Judged> = ids.iter().map(|id| self.judged(*id)).collect();
+        let evaluable: Vec<Judged> = ids.iter().map(|id| self.evaluability(*id)).collect();
         Ok(self
             .project
             .with_maintenance(span.from, now, |maintenance| {
@@ -176,7 +186,7 @@ impl Handle {
         })
     }
 
-    pub(super) fn judged(&self, id: MonitorId) -> Judged {
+    pub(super) fn evaluability(&self, id: MonitorId) -> Judged {
         let monitor = self.project.statuses.read().get(&id).map(of_monitor);
         let heartbeat = || {
             self.project

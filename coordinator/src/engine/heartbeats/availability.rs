@@ -20,7 +20,7 @@ const REPLAY_STEP: usize = 4096;
 impl Owner {
     /// Recovers at startup, before any deadline fires: replays the pings after the checkpoint,
     /// reapplies pauses, and applies the downtime since the last liveness mark.
-    pub(crate) async fn begin(&mut self, pinged: u64, alive: Option<Time>) -> anyhow::Result<()> {
+    pub(crate) async fn recover(&mut self, pinged: u64, alive: Option<Time>) -> anyhow::Result<()> {
         self.seq = self.context.stores.history.last_ping().max(pinged);
         let mut last_open = alive;
         let mut after = pinged;
@@ -39,17 +39,17 @@ impl Owner {
             let mut out = PendingCommit::default();
             self.apply_pings(&pings, &mut out);
             self.commit(&mut out).await?;
-            self.hand_over(out);
+            self.publish(out);
         }
         if count > 0 {
             tracing::info!(pings = count, "stored pings replayed");
         }
         let now = self.context.clock.now();
         let mut out = PendingCommit::default();
-        let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        let mut ids: Vec<MonitorId> = self.heartbeats.keys().copied().collect();
         ids.sort_unstable();
         for id in ids {
-            let Some(entry) = self.kept.get(&id) else {
+            let Some(entry) = self.heartbeats.get(&id) else {
                 continue;
             };
             self.bodies.load(id, entry.state.bodies());
@@ -59,28 +59,28 @@ impl Owner {
                 let _ = self.decide(id, Input::Saved(&heartbeat), now, &mut out);
             }
         }
-        self.forget_gone_bodies().await?;
+        self.forget_evicted_bodies().await?;
         self.availability = Availability::new(last_open);
         self.marked_at = alive.unwrap_or(Time::EPOCH);
-        self.look(&mut out).await?;
+        self.detect_gaps(&mut out).await?;
         self.commit(&mut out).await?;
-        self.hand_over(out);
-        if self.kept.is_empty() {
+        self.publish(out);
+        if self.heartbeats.is_empty() {
             // Without heartbeats, no timer wakes the owner.
-            self.tell();
+            self.report_downtime();
         }
         Ok(())
     }
 
     /// Drops references to bodies that were evicted after their heartbeat's last commit. These are
     /// older than all remaining bodies.
-    async fn forget_gone_bodies(&mut self) -> anyhow::Result<()> {
+    async fn forget_evicted_bodies(&mut self) -> anyhow::Result<()> {
         while let Some((id, seq)) = self.bodies.oldest() {
             if self.context.stores.history.ping_body(seq).await?.is_some() {
                 break;
             }
             self.bodies.forget(seq);
-            if let Some(entry) = self.kept.get_mut(&id) {
+            if let Some(entry) = self.heartbeats.get_mut(&id) {
                 entry.state.body_dropped(seq);
             }
         }
@@ -89,8 +89,8 @@ impl Owner {
 
     /// Checks for downtime and backward clock steps. If it finds any, it commits `out` and then
     /// applies them to all heartbeats.
-    pub(super) async fn look(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
-        if self.kept.is_empty() {
+    pub(super) async fn detect_gaps(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
+        if self.heartbeats.is_empty() {
             return Ok(());
         }
         let mut gaps = VecDeque::from_iter(self.find_gap());
@@ -98,7 +98,7 @@ impl Owner {
             return Ok(());
         }
         self.commit(out).await?;
-        self.hand_over(std::mem::take(out));
+        self.publish(std::mem::take(out));
         while let Some(gap) = gaps.pop_front() {
             match gap {
                 Gap::Downtime(downtime) => {
@@ -109,12 +109,12 @@ impl Owner {
                         "coordinator downtime: pings could not be received"
                     );
                     let input = || Input::Downtime(downtime);
-                    self.put_to_all(&input, &mut gaps).await?;
+                    self.apply_to_all(&input, &mut gaps).await?;
                 }
                 Gap::SetBack(by) => {
                     let elapsed_ms = by.as_millis();
                     tracing::warn!(elapsed_ms, "system clock moved backward");
-                    self.put_to_all(&|| Input::SetBack(by), &mut gaps).await?;
+                    self.apply_to_all(&|| Input::SetBack(by), &mut gaps).await?;
                 }
             }
         }
@@ -131,12 +131,12 @@ impl Owner {
 
     /// Applies an input to every heartbeat, committing in slices. The clocks are checked after each
     /// slice, so that this slow work does not count as downtime. New gaps are added to `gaps`.
-    async fn put_to_all(
+    async fn apply_to_all(
         &mut self,
         input: &(dyn Fn() -> Input<'static> + Sync),
         gaps: &mut VecDeque<Gap>,
     ) -> anyhow::Result<()> {
-        let mut ids: Vec<MonitorId> = self.kept.keys().copied().collect();
+        let mut ids: Vec<MonitorId> = self.heartbeats.keys().copied().collect();
         ids.sort_unstable();
         for slice in ids.chunks(SLICE) {
             let now = self.context.clock.now();
@@ -145,7 +145,7 @@ impl Owner {
                 let _ = self.decide(*id, input(), now, &mut out);
             }
             self.commit(&mut out).await?;
-            self.hand_over(out);
+            self.publish(out);
             gaps.extend(self.find_gap());
         }
         Ok(())
@@ -160,6 +160,6 @@ impl Owner {
     /// Like `mark`, but only if the stored mark lags by at least `age`.
     pub(super) fn mark_older_than(&mut self, age: Duration) -> Option<Change> {
         let is_due = self.availability.last_open().since(self.marked_at) >= age;
-        (is_due && !self.kept.is_empty()).then(|| self.mark())
+        (is_due && !self.heartbeats.is_empty()).then(|| self.mark())
     }
 }

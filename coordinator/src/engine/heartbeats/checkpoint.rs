@@ -11,7 +11,7 @@ use super::owner::Owner;
 use crate::store::Change;
 
 /// The checkpoint interval while pings arrive.
-const EVERY: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_secs(60);
 /// This many pings trigger an early checkpoint, which limits the replay at startup.
 const PINGS_MAX: usize = 200_000;
 /// Heartbeats per commit. Pings wait during each commit.
@@ -26,12 +26,12 @@ pub(super) struct Checkpoint {
     /// The number of those pings.
     pub(super) pings: usize,
     /// Callers that requested an immediate checkpoint.
-    pub(super) wanted: Vec<oneshot::Sender<Time>>,
+    pub(super) requests: Vec<oneshot::Sender<Time>>,
     began_at: Duration,
-    underway: Option<Underway>,
+    running: Option<RunningCheckpoint>,
 }
 
-struct Underway {
+struct RunningCheckpoint {
     /// The sequence number of the last ping that the checkpoint covers.
     up_to: u64,
     left: Vec<MonitorId>,
@@ -45,20 +45,20 @@ impl Checkpoint {
         Self {
             dirty: Vec::new(),
             pings: 0,
-            wanted: Vec::new(),
+            requests: Vec::new(),
             began_at: now,
-            underway: None,
+            running: None,
         }
     }
 
     /// The delay until the next slice, if a checkpoint is running.
     pub(super) fn pause(&self) -> Option<Duration> {
-        self.underway.is_some().then_some(PAUSE)
+        self.running.is_some().then_some(PAUSE)
     }
 
     fn is_due(&self, now: Duration) -> bool {
-        let aged = now.saturating_sub(self.began_at) >= EVERY;
-        self.underway.is_none() && self.pings > 0 && (aged || self.pings >= PINGS_MAX)
+        let aged = now.saturating_sub(self.began_at) >= INTERVAL;
+        self.running.is_none() && self.pings > 0 && (aged || self.pings >= PINGS_MAX)
     }
 
     /// Starts a checkpoint that covers all pings up to number `up_to`, including all that were read
@@ -67,14 +67,14 @@ impl Checkpoint {
         self.began_at = now;
         self.pings = 0;
         let mut left = std::mem::take(&mut self.dirty);
-        let requests = self.wanted.drain(..);
+        let requests = self.requests.drain(..);
         let mut waiting: Vec<_> = requests.map(|done| (done, read_by)).collect();
-        if let Some(former) = self.underway.take() {
+        if let Some(former) = self.running.take() {
             // Take over the remaining work of a running checkpoint.
             left.extend(former.left);
             waiting.extend(former.waiting);
         }
-        self.underway = Some(Underway {
+        self.running = Some(RunningCheckpoint {
             up_to,
             left,
             waiting,
@@ -84,12 +84,12 @@ impl Checkpoint {
 
 impl Owner {
     /// Starts a checkpoint if one is due or requested, and commits the next slice.
-    pub(super) async fn check(&mut self) -> anyhow::Result<()> {
+    pub(super) async fn advance_checkpoint(&mut self) -> anyhow::Result<()> {
         let now = self.context.clock.monotonic();
-        if self.checkpoint.is_due(now) || !self.checkpoint.wanted.is_empty() {
+        if self.checkpoint.is_due(now) || !self.checkpoint.requests.is_empty() {
             self.checkpoint.begin(self.seq, self.applied_until(), now);
         }
-        self.slice().await
+        self.commit_slice().await
     }
 
     /// All pings that were read before this time are applied.
@@ -101,15 +101,15 @@ impl Owner {
             .map_or(now, |oldest| now.min(oldest))
     }
 
-    async fn slice(&mut self) -> anyhow::Result<()> {
+    async fn commit_slice(&mut self) -> anyhow::Result<()> {
         // A requested checkpoint includes a current liveness mark.
-        let is_waited_for = |running: &Underway| !running.waiting.is_empty();
-        let is_requested = self.checkpoint.underway.as_ref().is_some_and(is_waited_for);
+        let is_waited_for = |running: &RunningCheckpoint| !running.waiting.is_empty();
+        let is_requested = self.checkpoint.running.as_ref().is_some_and(is_waited_for);
         let mark = match is_requested {
             true => self.mark_older_than(Duration::ZERO),
             false => None,
         };
-        let Some(running) = &mut self.checkpoint.underway else {
+        let Some(running) = &mut self.checkpoint.running else {
             return Ok(());
         };
         let rest = running.left.len().saturating_sub(SLICE);
@@ -117,7 +117,7 @@ impl Owner {
         let finished = running.left.is_empty().then_some(running.up_to);
         let mut changes = Vec::with_capacity(ids.len() + 1);
         for id in ids {
-            let entry = self.kept.get_mut(&id);
+            let entry = self.heartbeats.get_mut(&id);
             // Skip heartbeats that have since been committed with an incident.
             if let Some(entry) = entry.filter(|entry| entry.dirty) {
                 entry.dirty = false;
@@ -132,7 +132,7 @@ impl Owner {
         }
         if let Some(up_to) = finished {
             self.context.stores.history.forget_pings(up_to).await?;
-            let done = self.checkpoint.underway.take();
+            let done = self.checkpoint.running.take();
             for (done, read_by) in done.into_iter().flat_map(|done| done.waiting) {
                 // The caller may have stopped waiting.
                 let _ = done.send(read_by);
@@ -143,17 +143,17 @@ impl Owner {
 
     /// Writes a final checkpoint and liveness mark at graceful shutdown, so that the next start has
     /// nothing to replay.
-    pub(super) async fn end(&mut self) -> anyhow::Result<()> {
+    pub(super) async fn final_checkpoint(&mut self) -> anyhow::Result<()> {
         if let Some(mark) = self.mark_older_than(Duration::ZERO) {
             // Commit the mark first, because the rest may hit the shutdown timeout.
             self.context.stores.state.commit(vec![mark]).await?;
         }
         let now = self.context.clock.monotonic();
-        if self.checkpoint.pings > 0 || self.checkpoint.underway.is_some() {
+        if self.checkpoint.pings > 0 || self.checkpoint.running.is_some() {
             self.checkpoint.begin(self.seq, self.applied_until(), now);
         }
-        while self.checkpoint.underway.is_some() {
-            self.slice().await?;
+        while self.checkpoint.running.is_some() {
+            self.commit_slice().await?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::engine::pending_commit::PendingCommit;
 
 impl Owner {
     pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
-        if let Some(entry) = self.kept.get_mut(&id)
+        if let Some(entry) = self.heartbeats.get_mut(&id)
             && let Some(changed) = out.undelivered(entry.state.incident(), row)
         {
             entry.state.complete(changed);
@@ -19,11 +19,11 @@ impl Owner {
         // Heartbeats cannot be verified.
         drop(self.dependents.take_requests());
         let (now, monotonic) = (self.context.clock.now(), self.context.clock.monotonic());
-        let all = &self.kept;
+        let all = &self.heartbeats;
         let has_incident =
             |id: MonitorId| all.get(&id).is_some_and(|it| it.state.incident().is_some());
         for id in self.dependents.take_due(out, monotonic, has_incident) {
-            let Some(entry) = self.kept.get_mut(&id) else {
+            let Some(entry) = self.heartbeats.get_mut(&id) else {
                 continue;
             };
             out.dependencies

@@ -27,18 +27,18 @@ use crate::engine::reroutes::{POSTPONE, Reroutes};
 use crate::store::Change;
 
 /// Maximum number of messages per batch and commit.
-const GROUP_MAX: usize = 4096;
+const BATCH_MAX: usize = 4096;
 /// Maximum number of deadlines that fire in one commit.
 const FIRE_MAX: usize = 1000;
 /// How often the clocks are checked while heartbeats exist.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay before rechecking a deadline that an in-flight ping may meet.
-const AGAIN_AFTER: Duration = Duration::from_millis(20);
+const RECHECK_DELAY: Duration = Duration::from_millis(20);
 /// How often the status cache is updated for pings that changed no status.
-const SHOW_EVERY: Duration = Duration::from_secs(1);
+const CACHE_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A heartbeat's state and its pending writes.
-pub(super) struct Kept {
+pub(super) struct HeartbeatEntry {
     pub(super) state: HeartbeatState,
     /// The latest summary for the status cache.
     pub(super) summary: StatusSummary,
@@ -48,7 +48,7 @@ pub(super) struct Kept {
     stale: bool,
 }
 
-impl Kept {
+impl HeartbeatEntry {
     pub(super) fn project(&self) -> ProjectId {
         self.state.heartbeat().project
     }
@@ -58,7 +58,7 @@ impl Kept {
 pub(crate) struct Owner {
     pub(super) context: EngineContext,
     pub(super) in_flight: InFlightPings,
-    pub(super) kept: HashMap<MonitorId, Kept>,
+    pub(super) heartbeats: HashMap<MonitorId, HeartbeatEntry>,
     pub(super) deadlines: Deadlines,
     pub(super) bodies: Bodies,
     pub(super) intake: IntakeStatus,
@@ -71,12 +71,12 @@ pub(crate) struct Owner {
     pub(super) unobserved: UnobservedPings,
     pub(super) reroutes: Reroutes,
     pub(super) dependents: Dependents,
-    told: watch::Sender<Option<OwnDowntimes>>,
+    downtimes: watch::Sender<Option<OwnDowntimes>>,
     effects: Vec<Effect>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Heartbeats whose latest pings are not in the status cache yet.
     stale: Vec<MonitorId>,
-    shown_at: Duration,
+    cache_refreshed_at: Duration,
 }
 
 impl Owner {
@@ -91,7 +91,7 @@ impl Owner {
         let monotonic = context.clock.monotonic();
         Self {
             in_flight: shared.in_flight.clone(),
-            kept: HashMap::new(),
+            heartbeats: HashMap::new(),
             deadlines: Deadlines::new(),
             bodies: Bodies::at_most(bodies_max),
             intake: shared.intake.clone(),
@@ -102,11 +102,11 @@ impl Owner {
             unobserved: UnobservedPings::new(monotonic),
             reroutes: Reroutes::default(),
             dependents: Dependents::new(&context),
-            told: downtimes,
+            downtimes,
             effects: Vec::new(),
             summaries: Vec::new(),
             stale: Vec::new(),
-            shown_at: monotonic,
+            cache_refreshed_at: monotonic,
             context,
         }
     }
@@ -115,13 +115,13 @@ impl Owner {
     pub(crate) fn adopt(&mut self, heartbeat: &Heartbeat, durable: Durable, now: Time) {
         let id = heartbeat.id;
         if let Some(miss) = &durable.unobserved {
-            self.unobserved.note(id, Some(miss), None);
+            self.unobserved.update(id, Some(miss), None);
         }
         let state = HeartbeatState::new(heartbeat, durable, self.context.epoch, now);
         if state.incident().is_some() {
             self.dependents.add(id);
         }
-        let entry = Kept {
+        let entry = HeartbeatEntry {
             summary: state.status_summary(),
             state,
             dirty: false,
@@ -130,7 +130,7 @@ impl Owner {
         let project = self.context.projects.get(heartbeat.project);
         project.heartbeat_statuses.put([(id, entry.summary)]);
         self.deadlines.set(id, entry.state.next_wake());
-        self.kept.insert(id, entry);
+        self.heartbeats.insert(id, entry);
     }
 
     /// Processes messages until `stop` is canceled, and then drains the mailbox.
@@ -139,13 +139,13 @@ impl Owner {
         mut mailbox: mpsc::Receiver<HeartbeatMessage>,
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
-        let mut batch = Vec::with_capacity(GROUP_MAX);
+        let mut batch = Vec::with_capacity(BATCH_MAX);
         loop {
             let sleep = self.sleep();
             tokio::select! {
                 biased;
-                taken = mailbox.recv_many(&mut batch, GROUP_MAX) => if taken == 0 {
-                    return self.end().await;
+                taken = mailbox.recv_many(&mut batch, BATCH_MAX) => if taken == 0 {
+                    return self.final_checkpoint().await;
                 },
                 () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
                 () = self.dependents.ready(self.context.clock.monotonic()) => {}
@@ -160,7 +160,7 @@ impl Owner {
         if let Some(pause) = self.checkpoint.pause() {
             return Some(pause);
         }
-        if self.kept.is_empty() {
+        if self.heartbeats.is_empty() {
             return None;
         }
         let due = self.deadlines.first();
@@ -168,26 +168,28 @@ impl Owner {
         let due = due.filter(|_| self.availability.intake() == Intake::Open);
         let now = self.context.clock.now();
         // A deadline is due only strictly after its time.
-        let due = due.map_or(LOOK_EVERY, |at| (at + Duration::from_millis(1)).since(now));
-        Some(due.min(LOOK_EVERY))
+        let due = due.map_or(CLOCK_CHECK_INTERVAL, |at| {
+            (at + Duration::from_millis(1)).since(now)
+        });
+        Some(due.min(CLOCK_CHECK_INTERVAL))
     }
 
     async fn apply(&mut self, batch: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
         let timer = self.context.metrics.start_batch();
         let mut out = PendingCommit::default();
-        self.look(&mut out).await?;
+        self.detect_gaps(&mut out).await?;
         let mut pings = Vec::new();
         let now = self.context.clock.now();
         for message in batch.drain(..) {
             match message {
                 HeartbeatMessage::Ping(ping) => pings.push(*ping),
-                other => self.take(other, now, &mut out),
+                other => self.handle_message(other, now, &mut out),
             }
         }
         let had_pings = !pings.is_empty();
-        let waiting = self.pings(pings, &mut out).await?;
+        let waiting = self.process_pings(pings, &mut out).await?;
         // Check again, because the write may have been slow.
-        self.look(&mut out).await?;
+        self.detect_gaps(&mut out).await?;
         let all_fired = self.fire(&mut out);
         self.reroute(&mut out);
         self.update_dependencies(&mut out);
@@ -198,20 +200,20 @@ impl Owner {
             // The client may have disconnected.
             let _ = done.send(Ok(()));
         }
-        self.hand_over(out);
+        self.publish(out);
         if had_pings {
             self.context.metrics.committed(timer.elapsed());
         }
-        self.note_full();
+        self.list_overdue_at_limit();
         if all_fired {
-            self.tell();
+            self.report_downtime();
         }
-        self.show();
-        self.check().await
+        self.refresh_cache();
+        self.advance_checkpoint().await
     }
 
     /// Handles any message other than a ping.
-    fn take(&mut self, message: HeartbeatMessage, now: Time, out: &mut PendingCommit) {
+    fn handle_message(&mut self, message: HeartbeatMessage, now: Time, out: &mut PendingCommit) {
         match message {
             HeartbeatMessage::Ping(_) => {}
             HeartbeatMessage::Saved(heartbeat) => self.saved(&heartbeat, now, out),
@@ -226,9 +228,9 @@ impl Owner {
             HeartbeatMessage::Undelivered { heartbeat, row } => {
                 self.undelivered(heartbeat, &row, out);
             }
-            HeartbeatMessage::Checkpoint { done } => self.checkpoint.wanted.push(done),
+            HeartbeatMessage::Checkpoint { done } => self.checkpoint.requests.push(done),
             HeartbeatMessage::Views { of, reply } => {
-                let views = views(&self.kept, of, |entry| entry.state.view(now));
+                let views = views(&self.heartbeats, of, |entry| entry.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
             }
         }
@@ -236,8 +238,8 @@ impl Owner {
 
     fn saved(&mut self, heartbeat: &Arc<Heartbeat>, now: Time, out: &mut PendingCommit) {
         let id = heartbeat.id;
-        if !self.kept.contains_key(&id) {
-            if self.kept.is_empty() {
+        if !self.heartbeats.contains_key(&id) {
+            if self.heartbeats.is_empty() {
                 // The clocks were not checked while there were no heartbeats.
                 self.availability = Availability::new(None);
             }
@@ -258,9 +260,9 @@ impl Owner {
         // This owner commits the resolution. The fleet owner deletes the heartbeat's record.
         self.summaries.retain(|(of, _)| *of != id);
         self.deadlines.set(id, None);
-        self.unobserved.note(id, None, None);
+        self.unobserved.update(id, None, None);
         out.save.remove(&id);
-        let Some(removed) = self.kept.remove(&id) else {
+        let Some(removed) = self.heartbeats.remove(&id) else {
             return Vec::new();
         };
         let project = self.context.projects.get(removed.project());
@@ -279,7 +281,7 @@ impl Owner {
     fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
         let id = action.monitor;
         self.refresh_incident(id, now, out);
-        let open = self.kept.get(&id).and_then(|entry| {
+        let open = self.heartbeats.get(&id).and_then(|entry| {
             let name = entry.state.heartbeat().spec.name.clone();
             Some((entry.state.incident()?.clone(), name))
         });
@@ -295,7 +297,7 @@ impl Owner {
             return;
         }
         self.refresh_incident(id, now, out);
-        let entry = self.kept.get_mut(&id);
+        let entry = self.heartbeats.get_mut(&id);
         let open = entry.as_ref().and_then(|entry| entry.state.incident());
         let notify = entry
             .as_ref()
@@ -314,7 +316,7 @@ impl Owner {
         now: Time,
         out: &mut PendingCommit,
     ) -> Result<(), Refusal> {
-        let Some(entry) = self.kept.get_mut(&id) else {
+        let Some(entry) = self.heartbeats.get_mut(&id) else {
             return Ok(());
         };
         let result = entry.state.on(input, now, &mut self.effects);
@@ -327,7 +329,8 @@ impl Owner {
                 }
                 Effect::Status { .. } => out.changed(entry.project()),
                 Effect::Unobserved => {
-                    self.unobserved.note(id, entry.state.unobserved(), Some(now));
+                    self.unobserved
+                        .update(id, entry.state.unobserved(), Some(now));
                 }
                 Effect::Save => {
                     out.save.insert(id);
@@ -364,7 +367,7 @@ impl Owner {
             };
             let id = due.heartbeat;
             if self.in_flight.any_read_by(id, due.read_by) {
-                self.deadlines.look_again(id, now + AGAIN_AFTER);
+                self.deadlines.look_again(id, now + RECHECK_DELAY);
             } else {
                 let _ = self.decide(id, Input::Tick, due.found, out);
             }
@@ -375,7 +378,7 @@ impl Owner {
     /// Commits the batch's durable changes.
     pub(super) async fn commit(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
         let durable = |id| {
-            let entry = self.kept.get_mut(&id)?;
+            let entry = self.heartbeats.get_mut(&id)?;
             entry.dirty = false;
             let durable = Change::PutHeartbeatDurable(id, Box::new(entry.state.durable()));
             Some((entry.state.incident().cloned(), durable))
@@ -384,12 +387,12 @@ impl Owner {
     }
 
     /// Publishes the effects of a committed batch.
-    pub(super) fn hand_over(&mut self, out: PendingCommit) {
+    pub(super) fn publish(&mut self, out: PendingCommit) {
         let changed = out.changed_monitors();
         let summaries = self.summaries.drain(..);
-        out.hand_over(&self.context, || {
+        out.publish(&self.context, || {
             for (id, summary) in summaries {
-                if let Some(entry) = self.kept.get(&id) {
+                if let Some(entry) = self.heartbeats.get(&id) {
                     let project = self.context.projects.get(entry.project());
                     project.heartbeat_statuses.put([(id, summary)]);
                 }
@@ -399,33 +402,35 @@ impl Owner {
         for &(_, id) in changed.keys() {
             self.dependents.watch(id);
         }
-        let verified = |id| self.kept.contains_key(&id).then(Verified::default);
+        let verified = |id| self.heartbeats.contains_key(&id).then(Verified::default);
         dependencies::publish(&self.context, changed, verified);
     }
 
     /// Sends changes to the fleet owner, which maintains the `own_downtime` system incident.
-    pub(super) fn tell(&mut self) {
-        let heartbeats = &self.kept;
+    pub(super) fn report_downtime(&mut self) {
+        let heartbeats = &self.heartbeats;
         let name = |id| {
             let heartbeat = heartbeats.get(&id)?.state.heartbeat();
             Some((heartbeat.project, heartbeat.spec.name.to_string()))
         };
         if let Some(downtimes) = self.unobserved.take(name) {
-            self.told.send_replace(Some(downtimes));
+            self.downtimes.send_replace(Some(downtimes));
         }
     }
 
     /// Updates the status cache for pings that changed no status. This is rate-limited, so that
     /// pings do not block readers.
-    fn show(&mut self) {
+    fn refresh_cache(&mut self) {
         let now = self.context.clock.monotonic();
-        if self.stale.is_empty() || now.saturating_sub(self.shown_at) < SHOW_EVERY {
+        if self.stale.is_empty()
+            || now.saturating_sub(self.cache_refreshed_at) < CACHE_REFRESH_INTERVAL
+        {
             return;
         }
-        self.shown_at = now;
+        self.cache_refreshed_at = now;
         let mut by_project: HashMap<ProjectId, Vec<_>> = HashMap::new();
         for id in self.stale.drain(..) {
-            if let Some(entry) = self.kept.get_mut(&id) {
+            if let Some(entry) = self.heartbeats.get_mut(&id) {
                 entry.stale = false;
                 let summaries = by_project.entry(entry.project()).or_default();
                 summaries.push((id, entry.summary));

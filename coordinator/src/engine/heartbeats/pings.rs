@@ -13,31 +13,31 @@ use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 use crate::store::StoredPing;
 
-type Waiting = oneshot::Sender<Result<(), PingRefusal>>;
+type PingReply = oneshot::Sender<Result<(), PingRefusal>>;
 
 /// Pings that are stored together, with their reply channels.
 #[derive(Default)]
-struct Entered {
+struct PingBatch {
     group: PingGroup<Option<Bytes>>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PingReply>,
     in_flight: Vec<InFlightPing>,
 }
 
 impl Owner {
     /// Stores and applies pings, and returns their reply channels.
-    pub(super) async fn pings(
+    pub(super) async fn process_pings(
         &mut self,
         messages: Vec<PingMessage>,
         out: &mut PendingCommit,
-    ) -> anyhow::Result<Vec<Waiting>> {
+    ) -> anyhow::Result<Vec<PingReply>> {
         if messages.is_empty() {
             return Ok(Vec::new());
         }
-        let mut batch = Entered::default();
+        let mut batch = PingBatch::default();
         for message in messages {
-            self.enter(message, &mut batch);
+            self.add_to_batch(message, &mut batch);
         }
-        let Entered {
+        let PingBatch {
             group,
             waiting,
             in_flight,
@@ -46,7 +46,7 @@ impl Owner {
         let mut stored = Vec::new();
         let mut drop_bodies = Vec::new();
         for (ping, body) in group.rows(self.seq) {
-            self.place(&ping, &mut drop_bodies);
+            self.track_ping(&ping, &mut drop_bodies);
             stored.push(StoredPing { ping, body });
         }
         let pings: Vec<Ping> = stored.iter().map(|stored| stored.ping.clone()).collect();
@@ -65,14 +65,14 @@ impl Owner {
         Ok(waiting)
     }
 
-    fn enter(&mut self, message: PingMessage, batch: &mut Entered) {
+    fn add_to_batch(&mut self, message: PingMessage, batch: &mut PingBatch) {
         let PingMessage {
             ping: in_flight,
             request,
             done,
         } = message;
         let id = in_flight.heartbeat();
-        let Some(entry) = self.kept.get_mut(&id) else {
+        let Some(entry) = self.heartbeats.get_mut(&id) else {
             let _ = done.send(Err(PingRefusal::Gone));
             return;
         };
@@ -85,9 +85,9 @@ impl Owner {
     }
 
     /// Records a ping that is about to be stored, and collects the bodies that it evicts.
-    fn place(&mut self, ping: &Ping, drop_bodies: &mut Vec<u64>) {
+    fn track_ping(&mut self, ping: &Ping, drop_bodies: &mut Vec<u64>) {
         self.seq = ping.seq;
-        if let Some(entry) = self.kept.get_mut(&ping.heartbeat) {
+        if let Some(entry) = self.heartbeats.get_mut(&ping.heartbeat) {
             for seq in entry.state.body_drops(ping) {
                 self.bodies.forget(seq);
                 drop_bodies.push(seq);
@@ -103,7 +103,7 @@ impl Owner {
         for (id, seq) in self.bodies.keep(ping.seq, ping.heartbeat, ping.body_kept) {
             drop_bodies.push(seq);
             self.context.metrics.heartbeats.bodies_dropped.inc();
-            if let Some(entry) = self.kept.get_mut(&id) {
+            if let Some(entry) = self.heartbeats.get_mut(&id) {
                 entry.state.body_dropped(seq);
             }
         }
@@ -116,7 +116,7 @@ impl Owner {
             self.seq = self.seq.max(ping.seq);
             let id = ping.heartbeat;
             let _ = self.decide(id, Input::Ping(ping), now, out);
-            if let Some(entry) = self.kept.get_mut(&id)
+            if let Some(entry) = self.heartbeats.get_mut(&id)
                 && !std::mem::replace(&mut entry.dirty, true)
             {
                 self.checkpoint.dirty.push(id);

@@ -11,7 +11,7 @@ use crate::engine::reroutes::{StoredOutbox, has_current_routes};
 impl Owner {
     /// Prepares the open incidents that an older version stored for rerouting.
     pub(in crate::engine) fn rebuild_scheduled(&mut self, outbox: &StoredOutbox<'_>, now: Time) {
-        for entry in self.kept.values_mut() {
+        for entry in self.heartbeats.values_mut() {
             let routing = self.context.projects.get(entry.project()).routing();
             let rows = outbox.rows(entry.state.incident());
             entry.state.rebuild_scheduled(rows, &routing, now);
@@ -20,10 +20,10 @@ impl Owner {
 
     pub(super) fn reroute(&mut self, out: &mut PendingCommit) {
         let version = self.context.projects.routing_version();
-        let all = self.kept.iter();
+        let all = self.heartbeats.iter();
         let open = all.filter_map(|(id, entry)| entry.state.incident().map(|_| *id));
         for id in self.reroutes.take(version, open) {
-            let Some(entry) = self.kept.get(&id).filter(|_| self.has_incident(id)) else {
+            let Some(entry) = self.heartbeats.get(&id).filter(|_| self.has_incident(id)) else {
                 continue;
             };
             let routing = out.routing(&self.context, entry.project());
@@ -33,7 +33,7 @@ impl Owner {
             }
             let now = self.context.clock.now();
             self.refresh_incident(id, now, out);
-            let Some(entry) = self.kept.get_mut(&id) else {
+            let Some(entry) = self.heartbeats.get_mut(&id) else {
                 continue;
             };
             let (open, notify) = (entry.state.incident(), &entry.state.heartbeat().spec.notify);
@@ -44,14 +44,14 @@ impl Owner {
     }
 
     pub(super) fn has_incident(&self, id: MonitorId) -> bool {
-        let entry = self.kept.get(&id);
+        let entry = self.heartbeats.get(&id);
         entry.is_some_and(|entry| entry.state.incident().is_some())
     }
 
     /// Whether the heartbeat and its routing both reflect the last configuration change. `routing`
     /// defaults to the published one.
     pub(super) fn is_current(&self, id: MonitorId, routing: Option<&Routing>) -> bool {
-        let Some(entry) = self.kept.get(&id) else {
+        let Some(entry) = self.heartbeats.get(&id) else {
             return true;
         };
         let project = self.context.projects.get(entry.project());
@@ -63,7 +63,7 @@ impl Owner {
 
     /// Brings the open incident up to date for a notification.
     pub(super) fn refresh_incident(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) {
-        if let Some(entry) = self.kept.get_mut(&id)
+        if let Some(entry) = self.heartbeats.get_mut(&id)
             && entry.state.refresh_incident(now)
         {
             out.save.insert(id);

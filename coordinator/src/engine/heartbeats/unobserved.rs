@@ -15,7 +15,7 @@ use vigilmon_common::time::Time;
 use super::owner::Owner;
 
 /// How often to scan for overdue heartbeats while at the connection limit.
-const FULL_EVERY: Duration = Duration::from_secs(1);
+const OVERDUE_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The listed heartbeats of each project that has any.
 pub(crate) type OwnDowntimes = BTreeMap<ProjectId, OwnDowntime>;
@@ -39,7 +39,7 @@ struct Listed {
     joined: Time,
     /// The deadline that passed while at the connection limit. The heartbeat's deadline changes
     /// once the job pings or the downtime is applied.
-    waits: Option<Time>,
+    missed_deadline: Option<Time>,
 }
 
 /// The listed heartbeats, and whether they changed since the last report.
@@ -47,7 +47,7 @@ struct Listed {
 pub(super) struct UnobservedPings {
     listed: BTreeMap<MonitorId, Listed>,
     is_full: bool,
-    full_noted: Duration,
+    scanned_at: Duration,
     changed: bool,
 }
 
@@ -57,18 +57,18 @@ impl UnobservedPings {
         Self {
             listed: BTreeMap::new(),
             is_full: false,
-            full_noted: now,
+            scanned_at: now,
             changed: true,
         }
     }
 
     /// Lists a heartbeat, or unlists it if `miss` is `None`. Without `now`, as for a miss loaded at
     /// startup, it counts as added when its ping was due.
-    pub(super) fn note(&mut self, id: MonitorId, miss: Option<&Unobserved>, now: Option<Time>) {
+    pub(super) fn update(&mut self, id: MonitorId, miss: Option<&Unobserved>, now: Option<Time>) {
         let listed = miss.map(|miss| Listed {
             downtime: miss.downtime,
             joined: now.unwrap_or(miss.due),
-            waits: None,
+            missed_deadline: None,
         });
         let former = match listed {
             Some(listed) => self.listed.insert(id, listed),
@@ -110,18 +110,24 @@ impl UnobservedPings {
 
 impl Owner {
     /// Lists the overdue heartbeats during a prolonged period at the connection limit.
-    pub(super) fn note_full(&mut self) {
+    pub(super) fn list_overdue_at_limit(&mut self) {
         let clock = &self.context.clock;
         let (now, monotonic) = (clock.now(), clock.monotonic());
         let unobserved = &mut self.unobserved;
-        if monotonic.saturating_sub(unobserved.full_noted) < FULL_EVERY {
+        if monotonic.saturating_sub(unobserved.scanned_at) < OVERDUE_SCAN_INTERVAL {
             return;
         }
-        unobserved.full_noted = monotonic;
-        let alarm = |id: &MonitorId| self.kept.get(id).and_then(|heartbeat| heartbeat.state.alarm_at());
+        unobserved.scanned_at = monotonic;
+        let alarm = |id: &MonitorId| {
+            self.heartbeats
+                .get(id)
+                .and_then(|heartbeat| heartbeat.state.alarm_at())
+        };
         let before = (unobserved.is_full, unobserved.listed.len());
         let listed = &mut unobserved.listed;
-        listed.retain(|id, listed| listed.waits.is_none() || listed.waits == alarm(id));
+        listed.retain(|id, listed| {
+            listed.missed_deadline.is_none() || listed.missed_deadline == alarm(id)
+        });
         unobserved.changed |= listed.len() != before.1;
 
         let from = self.availability.last_open();
@@ -136,7 +142,7 @@ impl Owner {
             to: now,
             stepped: Duration::ZERO,
         };
-        for id in self.kept.keys() {
+        for id in self.heartbeats.keys() {
             let missed_deadline = alarm(id).filter(|at| *at < now);
             if missed_deadline.is_none() {
                 continue;
@@ -146,7 +152,7 @@ impl Owner {
                 Listed {
                     downtime,
                     joined: now,
-                    waits: missed_deadline,
+                    missed_deadline,
                 }
             });
             listed.downtime = downtime;

@@ -7,7 +7,7 @@ use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 
-use super::Watched;
+use super::MonitorEntry;
 use crate::engine::context::EngineContext;
 use crate::engine::pending_commit::PendingCommit;
 
@@ -19,7 +19,7 @@ pub(super) struct AwaitedChecks {
     verified_at: Time,
 }
 
-impl Watched {
+impl MonitorEntry {
     /// Returns whether a due outbox entry of the open incident was held.
     pub(super) fn await_checks(
         &mut self,

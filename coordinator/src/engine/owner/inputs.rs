@@ -20,13 +20,18 @@ use crate::store::{Change, RegionResult};
 
 impl Owner {
     /// Step 2 for everything that is not a live result.
-    pub(super) fn take(&mut self, message: ShardMessage, now: Time, out: &mut PendingCommit) {
+    pub(super) fn handle_message(
+        &mut self,
+        message: ShardMessage,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
         match message {
             ShardMessage::Results { .. } => {}
             ShardMessage::Replay(results) => {
                 for RegionResult { result, .. } in &results {
                     let watched = self.monitors.get(&result.monitor);
-                    if watched.is_some_and(|watched| result.started > watched.settled) {
+                    if watched.is_some_and(|watched| result.started > watched.applied_until) {
                         let _ = self.decide(result.monitor, Input::Replay(result), now, out);
                     }
                 }
@@ -60,7 +65,8 @@ impl Owner {
                 }
             }
             ShardMessage::AgentsRemoved(agents) => {
-                self.asked_again.retain(|agent| !agents.contains(agent));
+                self.summary_requested
+                    .retain(|agent| !agents.contains(agent));
             }
             ShardMessage::Quarantined(regions) if regions == self.quarantined => {}
             ShardMessage::Quarantined(regions) => {
@@ -77,8 +83,10 @@ impl Owner {
                     self.unpublished.push((project.id, monitor));
                     project.statuses.remove(monitor);
                     project.readings.remove(monitor);
-                    out.changes
-                        .push(Change::PutDurable(monitor, Box::new(removed.state.durable())));
+                    out.changes.push(Change::PutDurable(
+                        monitor,
+                        Box::new(removed.state.durable()),
+                    ));
                 }
                 out.save.remove(&monitor);
                 out.replies.push(Box::new(move || {
@@ -128,8 +136,8 @@ impl Owner {
             }
         }
         // Once per start, request another summary from each agent for the open incidents.
-        if !open.is_empty() && self.asked_again.insert(agent) {
-            self.context.dispatch.ask_summary(agent, open);
+        if !open.is_empty() && self.summary_requested.insert(agent) {
+            self.context.dispatch.request_summary(agent, open);
         }
     }
 

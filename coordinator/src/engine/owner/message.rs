@@ -105,7 +105,7 @@ pub(crate) async fn views(
     of: Option<&[MonitorId]>,
 ) -> Result<HashMap<MonitorId, View>, CommandError> {
     let mut all = query(owners, of, |of, reply| ShardMessage::Views { of, reply }).await?;
-    directory.read().explain(&mut all);
+    directory.read().explain_abstentions(&mut all);
     Ok(all)
 }
 

@@ -6,12 +6,12 @@ use vigilmon_common::decide::Status;
 use vigilmon_common::notify::hold::Checks;
 use vigilmon_common::time::Time;
 
-use super::{Owner, STEPS_WARM_UP, Watched};
+use super::{MonitorEntry, Owner, STEPS_WARM_UP};
 use crate::engine::directory::Directory;
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::reroutes::has_current_routes;
 
-impl Watched {
+impl MonitorEntry {
     /// Whether the owner has received the monitor's last edit.
     pub(super) fn is_current(&self, directory: &Directory) -> bool {
         let saved = directory.monitor_by_id(self.monitor.id);

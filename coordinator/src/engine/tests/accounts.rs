@@ -6,7 +6,7 @@ use vigilmon_common::account::{AccountError, Email, Identity, Joiner, MemberRole
 use vigilmon_common::project::{Plan, ProjectName};
 use vigilmon_common::web_session::IDLE_FOR;
 
-use crate::engine::testkit::{Scene, by};
+use crate::engine::testkit::{Fixture, by};
 use crate::engine::{CommandError, Handle, NewApiToken, NewInvitation};
 
 fn email(name: &str) -> Email {
@@ -24,7 +24,7 @@ async fn invite(project: &Handle, name: &str) -> Result<String, CommandError> {
 }
 
 /// Signs `owner` up with the project `acme`. Returns its handle and the session's secret.
-async fn sign_up(scene: &Scene) -> (Handle, String) {
+async fn sign_up(scene: &Fixture) -> (Handle, String) {
     let engine = &scene.engine;
     let link = engine.create_sign_up_link(email("owner")).await;
     let link = link.unwrap().unwrap();
@@ -39,7 +39,7 @@ async fn sign_up(scene: &Scene) -> (Handle, String) {
 
 #[tokio::test]
 async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (acme, _) = sign_up(&scene).await;
     let owner = email("owner");
     let set_role = |role, by_operator| acme.set_member_role(by(), owner.clone(), role, by_operator);
@@ -71,7 +71,7 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
 
 #[tokio::test]
 async fn invitations_and_single_sign_on_share_the_member_quota() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (acme, _) = sign_up(&scene).await;
     let project = acme.project();
     assert_eq!((project.plan, project.trusted), (Plan::Free, false));
@@ -98,7 +98,7 @@ async fn invitations_and_single_sign_on_share_the_member_quota() {
 
 #[tokio::test]
 async fn a_session_is_refreshed_in_the_store_and_pruned_when_it_expires() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (_, session) = sign_up(&scene).await;
     let almost_idle = IDLE_FOR - Duration::from_hours(1);
     scene.clock.advance(almost_idle);
@@ -106,12 +106,12 @@ async fn a_session_is_refreshed_in_the_store_and_pruned_when_it_expires() {
     // Commands run in order, so the refresh is stored once this one returns.
     invite(&scene.engine, "guest").await.unwrap();
 
-    let scene = scene.killed(almost_idle).await;
+    let scene = scene.crash_and_restart(almost_idle).await;
     let digest = crate::token::digest(&session);
     let accounts = scene.stores.state.load().await.unwrap().accounts;
     assert!(accounts.session(&digest, scene.now()).is_some());
 
-    let scene = scene.killed(IDLE_FOR).await;
+    let scene = scene.crash_and_restart(IDLE_FOR).await;
     assert!(scene.engine.account_session(&session).is_none());
     assert_eq!(accounts.prune(scene.now(), 10).len(), 2);
     let is_pruned = || {

@@ -11,7 +11,7 @@ use vigilmon_common::status_page::{PublicStatus, Standing};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Span, Uptime};
 
-use crate::engine::testkit::{Scene, by, every, secs};
+use crate::engine::testkit::{Fixture, by, every, secs};
 use crate::engine::{maintenance, uptime};
 use crate::store::Change;
 
@@ -27,11 +27,11 @@ fn team(name: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("team".to_owned(), name.to_owned())])
 }
 
-async fn add(scene: &Scene, draft: SilenceDraft) {
+async fn add(scene: &Fixture, draft: SilenceDraft) {
     scene.engine.create_silence(by(), draft).await.unwrap();
 }
 
-async fn edit(scene: &Scene, id: MonitorId, name: &str, label: &str) {
+async fn edit(scene: &Fixture, id: MonitorId, name: &str, label: &str) {
     let draft = HeartbeatDraft {
         name: Some(name.to_owned()),
         labels: Some(team(label)),
@@ -44,7 +44,7 @@ async fn edit(scene: &Scene, id: MonitorId, name: &str, label: &str) {
     edited.await.unwrap();
 }
 
-async fn uptime_of(scene: &Scene, id: MonitorId) -> Uptime {
+async fn uptime_of(scene: &Fixture, id: MonitorId) -> Uptime {
     let watched = scene.engine.watched(&id.to_string()).unwrap();
     let span = Span {
         from: Time::EPOCH,
@@ -54,20 +54,20 @@ async fn uptime_of(scene: &Scene, id: MonitorId) -> Uptime {
 }
 
 /// Lets time pass, with an uptime mark every second.
-async fn observe(scene: &Scene, seconds: u64) {
+async fn observe(scene: &Fixture, seconds: u64) {
     for _ in 0..seconds {
         uptime::mark(&scene.engine.context).await.unwrap();
         scene.pass(secs(1)).await;
     }
 }
 
-async fn stored_records(scene: &Scene) -> usize {
+async fn stored_records(scene: &Fixture) -> usize {
     scene.stores.state.load().await.unwrap().maintenance.len()
 }
 
 #[tokio::test]
 async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("job", every(86_400)).await;
     scene.ping(job, Signal::Success).await;
     scene.settle().await;
@@ -100,7 +100,7 @@ async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
 
 #[tokio::test]
 async fn renaming_relabeling_eviction_and_a_crash_do_not_change_the_past() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (named, labeled) = (
         scene.create("named", every(86_400)).await,
         scene.create("labeled", every(86_400)).await,
@@ -129,28 +129,28 @@ async fn renaming_relabeling_eviction_and_a_crash_do_not_change_the_past() {
     let silences = scene.engine.routing().silences.clone();
     assert!(silences.iter().all(|it| it.maintenance.is_none()));
 
-    let figures = async |scene: &Scene| {
+    let figures = async |scene: &Fixture| {
         [
             uptime_of(scene, named).await.maintenance,
             uptime_of(scene, labeled).await.maintenance,
         ]
     };
     assert_eq!(figures(&scene).await, [secs(40), secs(20)]);
-    let scene = scene.killed(DAY * 100).await;
+    let scene = scene.crash_and_restart(DAY * 100).await;
     assert_eq!(figures(&scene).await, [secs(40), secs(20)]);
     scene.stop().await;
 }
 
 #[tokio::test]
 async fn a_window_from_before_the_upgrade_applies_from_the_first_start() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("job", every(86_400)).await;
     let (id, now) = (SilenceId::from_bytes([1; 16]), scene.now());
     let silence = window("old", 3600).check(&*scene.engine.directory().read(), id, "ann", now);
     let put = Change::PutSilence(Box::new(silence.unwrap()));
     scene.stores.state.commit(vec![put]).await.unwrap();
 
-    let scene = scene.again(secs(600)).await;
+    let scene = scene.restart(secs(600)).await;
     // The fleet owner handles commands only after it has logged the stored windows.
     scene.create("other", every(86_400)).await;
     scene.clock.advance(secs(60));
@@ -160,7 +160,7 @@ async fn a_window_from_before_the_upgrade_applies_from_the_first_start() {
 
 #[tokio::test]
 async fn records_are_deleted_when_they_expire_and_with_their_project() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let project = Project {
         id: ProjectId::from_bytes([1; 16]),
         name: ProjectName::parse("acme").unwrap(),

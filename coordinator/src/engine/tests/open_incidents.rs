@@ -9,8 +9,8 @@ use crate::store::Change;
 
 /// Stores a channel that the running engine does not see, as if it crashed right after the commit.
 /// With `is_upgrade`, the incident is stored as older versions did.
-async fn store_channel(scene: &Scene, is_upgrade: bool) {
-    let other = Scene::start().await;
+async fn store_channel(scene: &Fixture, is_upgrade: bool) {
+    let other = Fixture::start().await;
     let channel = other.channel("ops").await;
     other.stop().await;
     let mut incident = Incident::clone(&scene.only_incident());
@@ -22,8 +22,8 @@ async fn store_channel(scene: &Scene, is_upgrade: bool) {
     scene.stores.state.commit(changes).await.unwrap();
 }
 
-fn openings(scene: &Scene) -> usize {
-    let events = scene.told();
+fn openings(scene: &Fixture) -> usize {
+    let events = scene.notifications();
     events.iter().filter(|it| *it == "incident.opened").count()
 }
 
@@ -44,12 +44,12 @@ async fn a_restart_completes_an_interrupted_change_but_an_upgrade_sends_nothing(
 
 #[tokio::test]
 async fn an_upgrade_sends_nothing_for_a_heartbeat_and_later_changes_apply() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let id = scene.create("export", every(3600)).await;
     scene.ping(id, Signal::Fail).await;
     scene.settle().await;
     store_channel(&scene, true).await;
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert_eq!(openings(&scene), 0);
     scene.channel("pager").await;
     scene.settle().await;

@@ -95,7 +95,7 @@ impl Checker {
         let replayed = replayed.map(|one| (one.scope, one.started_at, one.ended_at));
         assert_eq!(Vec::from_iter(replayed), Vec::from_iter(stored), "{case}");
         assert_eq!(report.current, report.proposed, "{case}");
-        let mut sent = scene.told();
+        let mut sent = scene.notifications();
         sent.retain(|event| event.starts_with("incident."));
         assert_eq!(report.current.notifications as usize, sent.len(), "{case}");
         report.current.incidents.len()
@@ -161,7 +161,7 @@ async fn an_unchanged_policy_reproduces_incidents_across_a_pause_and_a_long_outa
 
 #[tokio::test(start_paused = true)]
 async fn a_project_runs_one_simulation_at_a_time() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let running = scene.engine.admit_simulation().await.unwrap();
     assert!(scene.engine.admit_simulation().await.is_err());
     drop(running);

@@ -10,14 +10,14 @@ use vigilmon_common::status_page::StatusPageDraft;
 use vigilmon_common::status_page::subscriber::PENDING_LIFETIME;
 
 use crate::engine::Handle;
-use crate::engine::testkit::{Scene, by, every, token_of};
+use crate::engine::testkit::{Fixture, by, every, token_of};
 
 fn email(name: &str) -> Email {
     Email::parse(&format!("{name}@example.com")).unwrap()
 }
 
-async fn start() -> (Scene, StatusPageId) {
-    let scene = Scene::start().await;
+async fn start() -> (Fixture, StatusPageId) {
+    let scene = Fixture::start().await;
     let page = add_page(&scene.engine).await;
     (scene, page)
 }
@@ -46,7 +46,7 @@ async fn add_page(engine: &Handle) -> StatusPageId {
     page
 }
 
-fn numbers(scene: &Scene, page: StatusPageId) -> Vec<u64> {
+fn numbers(scene: &Fixture, page: StatusPageId) -> Vec<u64> {
     let directory = scene.engine.directory().read();
     let subscribers = directory.subscribers(page).sorted();
     subscribers.map(|it| it.number).collect()
@@ -56,7 +56,7 @@ fn numbers(scene: &Scene, page: StatusPageId) -> Vec<u64> {
 async fn the_hourly_limit_and_the_numbering_survive_unsubscribing_and_a_restart() {
     let (scene, page) = start().await;
     scene.engine.drop_subscriber(page, 2).await.unwrap();
-    let scene = scene.again(Duration::from_mins(59)).await;
+    let scene = scene.restart(Duration::from_mins(59)).await;
     scene.engine.subscribe(page, email("second")).await.unwrap();
     assert_eq!(numbers(&scene, page), [1]);
 
@@ -68,7 +68,7 @@ async fn the_hourly_limit_and_the_numbering_survive_unsubscribing_and_a_restart(
 #[tokio::test]
 async fn an_expired_pending_address_is_deleted_from_the_store() {
     let (scene, page) = start().await;
-    let scene = scene.again(PENDING_LIFETIME).await;
+    let scene = scene.restart(PENDING_LIFETIME).await;
     let is_pruned = || numbers(&scene, page) == [1];
     scene.until("the address is deleted", is_pruned).await;
     let stored = scene.stores.state.load().await.unwrap();
@@ -88,7 +88,7 @@ async fn removing_a_page_deletes_all_subscriber_records() {
 
 #[tokio::test]
 async fn removing_a_project_deletes_all_subscriber_records() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let project = Project {
         id: ProjectId::from_bytes([1; 16]),
         name: ProjectName::parse("team").unwrap(),

@@ -42,7 +42,7 @@ impl World {
 
     /// The coordinator is away for so long.
     async fn away(self, span: Duration) -> Self {
-        let scene = self.scene.again(span).await;
+        let scene = self.scene.restart(span).await;
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&scene, region, 1).await);
@@ -60,7 +60,7 @@ fn minute(time: Time) -> Time {
 }
 
 #[tokio::test]
-async fn down_is_what_the_incident_lasted_and_a_restart_leaves_a_gap() {
+async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
     let world = World::start(MonitorDraft::default()).await;
     let made = world.scene.now();
     world.observe(secs(600), &[UP, UP, UP]).await;
@@ -157,7 +157,7 @@ async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
 }
 
 #[tokio::test]
-async fn what_is_paused_is_not_observed() {
+async fn paused_time_is_not_observed_time() {
     let world = World::start(MonitorDraft::default()).await;
     world.observe(secs(300), &[UP, UP, UP]).await;
     let pause = async |paused| {
@@ -213,7 +213,7 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
 async fn a_restore_keeps_the_uptime_up_to_the_moment_of_the_backup() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataDir::open(&folder.path().join("original")).unwrap();
-    let scene = Scene::start_on(&data).await;
+    let scene = Fixture::start_on(&data).await;
     let job = scene.create("job", every(86_400)).await;
     scene.settle().await;
     scene
@@ -231,7 +231,7 @@ async fn a_restore_keeps_the_uptime_up_to_the_moment_of_the_backup() {
         from,
         to: scene.now(),
     };
-    let figures = async |scene: &Scene| {
+    let figures = async |scene: &Fixture| {
         let job = scene.engine.watched("job").unwrap();
         let uptime = scene.engine.uptime(&[job], span).await.unwrap()[0];
         (uptime.observed, uptime.down)

@@ -16,7 +16,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::backfill_message::Message;
 use vigilmon_runtime::fault;
 
-use super::{Service, first, malformed};
+use super::{Service, first_message, malformed};
 use crate::api::access::agent::AgentTokenRecord;
 use crate::grpc::error;
 
@@ -29,20 +29,20 @@ pub(super) async fn serve(
     mut inbound: Streaming<v1::BackfillMessage>,
     out: Outbound,
 ) {
-    if let Err(status) = fill(&service, &token, &mut inbound, &out).await {
+    if let Err(status) = receive(&service, &token, &mut inbound, &out).await {
         tracing::info!(region = %token.region, error = status.message(), "backfill ended");
         // Fails if the agent has disconnected.
         let _ = out.try_send(Err(status));
     }
 }
 
-async fn fill(
+async fn receive(
     service: &Service,
     token: &AgentTokenRecord,
     inbound: &mut Streaming<v1::BackfillMessage>,
     out: &Outbound,
 ) -> Result<(), Status> {
-    let Some(Message::Open(open)) = first(inbound, "BackfillOpen").await?.message else {
+    let Some(Message::Open(open)) = first_message(inbound, "BackfillOpen").await?.message else {
         return Err(Status::invalid_argument("the first message must be `open`"));
     };
     let session = open.session.as_ref().try_into().map(SessionId::from_bytes);
@@ -64,7 +64,7 @@ async fn fill(
             ));
         };
         if !service.access.is_live(judge.agent, session) {
-            return Err(over());
+            return Err(session_ended());
         }
         let received = batch.first_seq;
         if received != next_seq {
@@ -86,13 +86,20 @@ async fn judge(
     token: &AgentTokenRecord,
     session: SessionId,
 ) -> Result<Judge, Status> {
-    let live = service.live().get(&session).cloned().ok_or_else(over)?;
+    let live = service
+        .live()
+        .get(&session)
+        .cloned()
+        .ok_or_else(session_ended)?;
     if live.token != token.id || !service.access.is_live(live.agent, session) {
-        return Err(over());
+        return Err(session_ended());
     }
     let (reply, response) = oneshot::channel();
-    live.judge.send(reply).await.map_err(|_| over())?;
-    response.await.map_err(|_| over())
+    live.validator_requests
+        .send(reply)
+        .await
+        .map_err(|_| session_ended())?;
+    response.await.map_err(|_| session_ended())
 }
 
 async fn store(
@@ -119,6 +126,6 @@ async fn store(
     })
 }
 
-fn over() -> Status {
+fn session_ended() -> Status {
     Status::failed_precondition("the session for this backfill has ended")
 }

@@ -29,21 +29,21 @@ use vigilmon_proto::v1;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::{fault, random};
 
-use super::{Live, Service, first, malformed, refused};
+use super::{LiveSession, Service, first_message, malformed, rejection_status};
 use crate::api::access::agent::{
     AgentAccess, AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent,
 };
 use crate::grpc::error;
 
 /// Maximum number of unstored batches per agent. At the limit, the stream is not read.
-const BATCHES_ON_THEIR_WAY: usize = 64;
+const IN_FLIGHT_BATCHES_MAX: usize = 64;
 /// How long a write may block before the agent counts as disconnected.
 const WRITE_WAIT: Duration = Duration::from_secs(10);
 /// How long shutdown waits to acknowledge the results already received.
 const DRAIN_WAIT: Duration = Duration::from_secs(2);
 
 type Outbound = mpsc::Sender<Result<v1::CoordinatorMessage, Status>>;
-type OnItsWay = Either<std::future::Ready<Stored>, BoxFuture<'static, Stored>>;
+type InFlightBatch = Either<std::future::Ready<Stored>, BoxFuture<'static, Stored>>;
 /// The sequence number of the last result of a stored batch.
 type Stored = Result<u64, CommandError>;
 
@@ -76,7 +76,7 @@ async fn hello(
     service: &Service,
     inbound: &mut Streaming<v1::AgentMessage>,
 ) -> Result<Hello, Status> {
-    let wire = first(inbound, "Hello").await?;
+    let wire = first_message(inbound, "Hello").await?;
     let now = service.access.clock().now();
     let placeholder_id = AgentId::from_bytes([0; 16]);
     match agent_message_from_wire(wire, placeholder_id, now) {
@@ -98,8 +98,8 @@ struct Session {
     inbound: Streaming<v1::AgentMessage>,
     out: Outbound,
     from_engine: mpsc::Receiver<ToAgent>,
-    judges: mpsc::Receiver<oneshot::Sender<Judge>>,
-    on_their_way: FuturesOrdered<OnItsWay>,
+    validator_requests: mpsc::Receiver<oneshot::Sender<Judge>>,
+    in_flight: FuturesOrdered<InFlightBatch>,
     snapshot: Option<BoxFuture<'static, Result<Snapshot, CommandError>>>,
     stop: CancellationToken,
     /// The monotonic time since which no new input is accepted.
@@ -111,10 +111,10 @@ enum Event {
     Engine(Option<ToAgent>),
     Stored(Stored),
     Snapshot(Result<Snapshot, CommandError>),
-    Judge(oneshot::Sender<Judge>),
+    ValidatorRequest(oneshot::Sender<Judge>),
     Time,
     Stop,
-    Gone,
+    Disconnected,
 }
 
 impl Session {
@@ -125,8 +125,9 @@ impl Session {
         inbound: Streaming<v1::AgentMessage>,
         out: Outbound,
     ) -> Result<(Self, Vec<Effect>), Status> {
-        let protocol = admission::check(&hello, &token.region).map_err(|r| refused(&r))?;
-        admission::check_name(&hello.name, token.agent_name.as_ref()).map_err(|r| refused(&r))?;
+        let protocol = admission::check(&hello, &token.region).map_err(|r| rejection_status(&r))?;
+        admission::check_name(&hello.name, token.agent_name.as_ref())
+            .map_err(|r| rejection_status(&r))?;
         let clock = service.access.clock();
         let steps = ClockSteps::new(Arc::clone(clock));
         let (at, bytes) = random::for_id(clock.now());
@@ -141,7 +142,7 @@ impl Session {
         };
         let (agent, id) = (arrival.agent(), arrival.session);
         let admitted = service.fences().admit(agent, hello.boot);
-        admitted.map_err(|r| refused(&r))?;
+        admitted.map_err(|r| rejection_status(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
         let assignment = access.connect(arrival, to_session).await;
@@ -154,10 +155,10 @@ impl Session {
         })?;
         service.access.forget_removed(&mut service.fences());
         let (judge, validator_requests) = mpsc::channel(1);
-        let live = Live {
+        let live = LiveSession {
             agent,
             token: token.id,
-            judge,
+            validator_requests: judge,
         };
         service.live().insert(id, live);
         let mut effects = Vec::new();
@@ -179,8 +180,8 @@ impl Session {
             inbound,
             out,
             from_engine,
-            judges: validator_requests,
-            on_their_way: FuturesOrdered::new(),
+            validator_requests,
+            in_flight: FuturesOrdered::new(),
             snapshot: None,
             stop: service.tasks.stop_token(),
             draining: None,
@@ -206,19 +207,19 @@ impl Session {
 
     async fn select(&mut self) -> Event {
         let is_accepting = self.draining.is_none();
-        let reads = is_accepting && self.on_their_way.len() < BATCHES_ON_THEIR_WAY;
+        let reads = is_accepting && self.in_flight.len() < IN_FLIGHT_BATCHES_MAX;
         let wait = self.next_wake();
         tokio::select! {
             // Engine messages come first: once the engine has closed the session, the agent's
             // queued messages must be ignored.
             biased;
             said = self.from_engine.recv(), if is_accepting => Event::Engine(said),
-            Some(stored) = self.on_their_way.next() => Event::Stored(stored),
+            Some(stored) = self.in_flight.next() => Event::Stored(stored),
             message = self.inbound.message(), if reads => Event::Message(message),
             fetched = fetched(&mut self.snapshot) => Event::Snapshot(fetched),
-            Some(ask) = self.judges.recv() => Event::Judge(ask),
+            Some(ask) = self.validator_requests.recv() => Event::ValidatorRequest(ask),
             () = self.stop.cancelled(), if is_accepting => Event::Stop,
-            () = self.out.closed() => Event::Gone,
+            () = self.out.closed() => Event::Disconnected,
             () = tokio::time::sleep(wait) => Event::Time,
         }
     }
@@ -252,9 +253,9 @@ impl Session {
                 }
                 Input::Received(message)
             }
-            Event::Message(Ok(None)) | Event::Gone => return Ok(ControlFlow::Break(())),
+            Event::Message(Ok(None)) | Event::Disconnected => return Ok(ControlFlow::Break(())),
             Event::Message(Err(status)) => return Err(status),
-            Event::Engine(Some(to_agent)) => self.said(to_agent),
+            Event::Engine(Some(to_agent)) => self.engine_input(to_agent),
             Event::Engine(None) => {
                 return Err(Status::aborted(
                     "this session was replaced by a newer one, or was too slow",
@@ -265,7 +266,7 @@ impl Session {
                 self.snapshot = None;
                 Input::Snapshot(snapshot.map_err(error::status)?)
             }
-            Event::Judge(request) => {
+            Event::ValidatorRequest(request) => {
                 // The backfill may have ended.
                 let _ = request.send(self.end.judge().clone());
                 return Ok(ControlFlow::Continue(()));
@@ -280,7 +281,7 @@ impl Session {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn said(&mut self, to_agent: ToAgent) -> Input {
+    fn engine_input(&mut self, to_agent: ToAgent) -> Input {
         match to_agent {
             ToAgent::Delta(delta) => Input::Delta(delta),
             ToAgent::CheckNow(request) => Input::CheckNow(request),
@@ -293,7 +294,7 @@ impl Session {
     /// Coalesces the acknowledgment of this batch with those of later stored batches.
     fn durable(&mut self, stored: Stored) -> Result<Input, Status> {
         let mut seq = stored.map_err(error::status)?;
-        while let Some(Some(next)) = self.on_their_way.next().now_or_never() {
+        while let Some(Some(next)) = self.in_flight.next().now_or_never() {
             seq = next.map_err(error::status)?;
         }
         fault::point("before-ack");
@@ -317,8 +318,8 @@ impl Session {
             match effect {
                 Effect::Send(message) => send(&self.out, &message).await?,
                 Effect::Results { results, seq } => {
-                    let pending = hand_over(&self.service, &self.region, results, seq).await?;
-                    self.on_their_way.push_back(pending);
+                    let pending = submit_results(&self.service, &self.region, results, seq).await?;
+                    self.in_flight.push_back(pending);
                 }
                 Effect::Summary(entries) => {
                     let submitted = access.summary(self.agent, entries).await;
@@ -350,12 +351,12 @@ impl Session {
 }
 
 /// Submits results to the engine. The returned future completes when they are durable.
-async fn hand_over(
+async fn submit_results(
     service: &Service,
     region: &Region,
     results: Vec<CheckResult>,
     seq: u64,
-) -> Result<OnItsWay, Status> {
+) -> Result<InFlightBatch, Status> {
     if results.is_empty() {
         return Ok(Either::Left(ready(Ok(seq))));
     }

@@ -9,14 +9,14 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use crate::engine::{Actor, CommandError, NewApiToken};
 use crate::grpc::methods::BytesCodec;
 use crate::store::Role;
 
 #[tokio::test]
-async fn no_token_is_called_like_what_acts_without_one() {
-    let scene = Scene::start().await;
+async fn a_token_cannot_have_the_name_of_a_built_in_actor() {
+    let scene = Fixture::start().await;
     for name in ["coordinator", "slug ping"] {
         let by = Actor {
             name: "tester".to_owned(),
@@ -29,8 +29,8 @@ async fn no_token_is_called_like_what_acts_without_one() {
 }
 
 #[tokio::test]
-async fn every_call_but_health_needs_a_good_token() {
-    let scene = Scene::start().await;
+async fn every_call_except_health_requires_a_valid_token() {
+    let scene = Fixture::start().await;
     let mut bare = MonitorServiceClient::new(scene.channel.clone());
     let list = v1::ListMonitorsRequest::default();
     let refused = bare.list_monitors(list.clone()).await.unwrap_err();
@@ -76,13 +76,13 @@ async fn every_call_but_health_needs_a_good_token() {
 }
 
 #[tokio::test]
-async fn reflection_is_served_to_those_with_a_token() {
+async fn reflection_is_served_to_authenticated_callers() {
     use tonic_reflection::pb::v1::ServerReflectionRequest;
     use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
     use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
     use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let ask = || {
         tokio_stream::once(ServerReflectionRequest {
             host: String::new(),
@@ -179,7 +179,7 @@ fn public_rpcs() -> BTreeMap<String, Option<u32>> {
     rpcs
 }
 
-async fn call(scene: &Scene, token: &str, rpc: &str, request: Vec<u8>) -> Code {
+async fn call(scene: &Fixture, token: &str, rpc: &str, request: Vec<u8>) -> Code {
     let mut client = tonic::client::Grpc::new(scene.with_token(token));
     client.ready().await.unwrap();
     let path = format!("/vigilmon.v1.{rpc}").parse().unwrap();
@@ -190,7 +190,7 @@ async fn call(scene: &Scene, token: &str, rpc: &str, request: Vec<u8>) -> Code {
 
 #[tokio::test]
 async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let levels = [
         (Role::Viewer, VIEWER_RPCS),
         (Role::Editor, EDITOR_RPCS),

@@ -9,14 +9,14 @@ use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, Scene};
+use super::scene::{FakeAgent, Fixture};
 use super::{api, create};
 use crate::engine::Actor;
 
 const WARNING: &str = "region a exceeds the limit of 100000 monitors per agent";
 
 /// Lists a copy of the agent with this load. The assignment does not know it, so the load stays.
-fn set_load(scene: &Scene, agent: &FakeAgent, monitors: usize) {
+fn set_load(scene: &Fixture, agent: &FakeAgent, monitors: usize) {
     let mut directory = scene.engine.directory().write();
     let mut copy = directory.agents()[&agent.id].clone();
     copy.record.id = AgentId::from_bytes([9; 16]);
@@ -39,7 +39,7 @@ fn warnings(steps: &[v1::ConfigStep]) -> usize {
 
 #[tokio::test]
 async fn saving_warns_only_about_active_monitors_in_a_region_over_capacity() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let agent = scene.agent("a").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     for (name, load, paused, warns) in [
@@ -65,7 +65,7 @@ async fn saving_warns_only_about_active_monitors_in_a_region_over_capacity() {
 
 #[tokio::test]
 async fn a_plan_warns_once_if_it_would_exceed_the_limit() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let agent = scene.agent("a").await;
     set_load(&scene, &agent, MONITORS_MAX - 1);
     let mut config = ConfigServiceClient::new(scene.authorized());
@@ -82,7 +82,7 @@ async fn a_plan_warns_once_if_it_would_exceed_the_limit() {
 
 #[tokio::test]
 async fn another_project_cannot_learn_the_load_of_a_shared_region() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let project = Project {
         id: ProjectId::from_bytes([1; 16]),
         name: ProjectName::parse("acme").unwrap(),
@@ -106,7 +106,7 @@ async fn another_project_cannot_learn_the_load_of_a_shared_region() {
 
 #[tokio::test]
 async fn doctor_warns_near_the_limit_and_fails_above_it() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let agent = scene.agent("a").await;
     let mut admin = AdminServiceClient::new(scene.authorized());
     for (load, expected) in [

@@ -7,12 +7,12 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
-use super::scene::{self, Scene};
+use super::scene::{self, Fixture};
 use crate::engine::Actor;
 
 #[tokio::test]
 async fn a_channel_never_shows_its_secrets_again() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let webhook = |url: &str, secret: &str| {
         v1::channel::Kind::Webhook(v1::WebhookChannel {
@@ -88,8 +88,8 @@ async fn a_channel_never_shows_its_secrets_again() {
 }
 
 #[tokio::test]
-async fn a_route_leads_to_channels_by_name() {
-    let scene = Scene::start().await;
+async fn a_route_refers_to_channels_by_name() {
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let mut routes = RouteServiceClient::new(scene.authorized());
     let to = v1::EmailChannel {
@@ -158,7 +158,7 @@ async fn a_route_leads_to_channels_by_name() {
 #[tokio::test]
 async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
     use v1::channel::Kind;
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let slack = |url: &str| {
         let url = url.to_owned();
@@ -233,8 +233,8 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
 }
 
 #[tokio::test]
-async fn a_route_with_steps_says_who_hears_later_and_why_others_pass() {
-    let scene = Scene::start().await;
+async fn routing_explains_escalation_steps_and_unmatched_routes() {
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let mut routes = RouteServiceClient::new(scene.authorized());
     for name in ["mail", "on-call"] {
@@ -302,8 +302,8 @@ async fn a_route_with_steps_says_who_hears_later_and_why_others_pass() {
 }
 
 #[tokio::test]
-async fn a_url_of_another_service_is_refused_but_a_channel_that_has_it_keeps_it() {
-    let scene = Scene::start().await;
+async fn a_url_of_another_service_is_rejected_unless_already_stored() {
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let url = "https://hooks.slack.com/services/T0/B0/x";
     let hook = v1::Channel {

@@ -6,7 +6,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 
 use super::api;
-use super::scene::{Bearer, Scene};
+use super::scene::{Bearer, Fixture};
 use crate::engine::{Actor, NewApiToken};
 use crate::store::Role;
 
@@ -16,7 +16,7 @@ type Client = ConfigServiceClient<
     tonic::service::interceptor::InterceptedService<tonic::transport::Channel, Bearer>,
 >;
 
-fn client(scene: &Scene) -> Client {
+fn client(scene: &Fixture) -> Client {
     ConfigServiceClient::new(scene.authorized())
         .max_decoding_message_size(vigilmon_proto::limits::RESPONSE_MAX)
 }
@@ -92,7 +92,7 @@ async fn exported(client: &mut Client) -> v1::Configuration {
 
 #[tokio::test]
 async fn an_export_of_several_parts_has_every_monitor_once() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let url = format!("https://example.com/{}", "a/".repeat(900));
     let count = vigilmon_proto::limits::PAGE_BYTES / url.len() + 1;
@@ -115,7 +115,7 @@ async fn an_export_of_several_parts_has_every_monitor_once() {
 
 #[tokio::test]
 async fn a_second_apply_changes_nothing() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let first = client.apply(apply(whole())).await.unwrap().into_inner();
     assert_eq!((first.steps.len(), first.unchanged), (5, 0));
@@ -134,8 +134,8 @@ async fn a_second_apply_changes_nothing() {
 }
 
 #[tokio::test]
-async fn an_editor_applies_what_leaves_the_regions_as_they_are() {
-    let scene = Scene::start().await;
+async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
+    let scene = Fixture::start().await;
     client(&scene).apply(apply(whole())).await.unwrap();
     let editor = NewApiToken {
         role: Role::Editor,
@@ -159,8 +159,8 @@ async fn an_editor_applies_what_leaves_the_regions_as_they_are() {
 }
 
 #[tokio::test]
-async fn what_was_exported_is_what_there_is() {
-    let scene = Scene::start().await;
+async fn an_export_matches_the_stored_configuration() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let mut configuration = whole();
     let secret = v1::HttpSpec {
@@ -187,7 +187,7 @@ async fn what_was_exported_is_what_there_is() {
 
 #[tokio::test]
 async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let page = |name: &str, shows: &str| v1::StatusPage {
         name: name.to_owned(),
@@ -212,7 +212,7 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
 
 #[tokio::test]
 async fn one_bad_monitor_of_fifty_changes_nothing() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let mut configuration = whole();
     configuration.monitors = (0..50).map(|n| monitor(&format!("m{n}"))).collect();
@@ -228,8 +228,8 @@ async fn one_bad_monitor_of_fifty_changes_nothing() {
 }
 
 #[tokio::test]
-async fn of_two_applies_at_once_one_is_refused() {
-    let scene = Scene::start().await;
+async fn one_of_two_concurrent_applies_is_rejected() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
     let with_etag = |name: &str| v1::ApplyRequest {
@@ -247,8 +247,8 @@ async fn of_two_applies_at_once_one_is_refused() {
 }
 
 #[tokio::test]
-async fn a_change_is_told_field_by_field_without_secrets() {
-    let scene = Scene::start().await;
+async fn a_change_is_reported_by_field_without_secrets() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     client.apply(apply(whole())).await.unwrap();
     let mut changed = whole();
@@ -282,8 +282,8 @@ async fn a_change_is_told_field_by_field_without_secrets() {
 }
 
 #[tokio::test]
-async fn agents_get_what_was_applied_at_once() {
-    let scene = Scene::start().await;
+async fn agents_receive_applied_changes_immediately() {
+    let scene = Fixture::start().await;
     let agent = scene.agent("us-east").await;
     let mut client = client(&scene);
     let mut configuration = whole();
@@ -305,7 +305,7 @@ async fn agents_get_what_was_applied_at_once() {
 
 #[tokio::test]
 async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut admin = client(&scene);
     let with = |url: &str, bearer: &str| {
         let mut configuration = whole();
@@ -358,7 +358,7 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
 
 #[tokio::test]
 async fn a_changed_channel_secret_is_listed_next_to_other_changes() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let with = |zone: &str, [path, template, token, accept]: [&str; 4]| {
         let header = |name: &str, value: &str| v1::Header {

@@ -8,13 +8,13 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use crate::engine::{Actor, NewApiToken};
 use crate::store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage, PendingId, Role};
 
 #[tokio::test]
-async fn deliveries_come_newest_first_in_pages_and_a_settled_one_is_sent_again() {
-    let scene = Scene::start().await;
+async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
+    let scene = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(scene.authorized());
     let url = "https://example.com/T0".to_owned();
     let made = channels.create_channel(v1::CreateChannelRequest {

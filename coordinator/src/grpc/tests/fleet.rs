@@ -11,13 +11,13 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use crate::engine::{Actor, Arrival, SESSION_QUEUE};
 use crate::fast_clock::FastClock;
 
 #[tokio::test]
 async fn the_fleet_is_listed_and_its_tokens_revoked() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let agent = scene.agent("us-east").await;
     let mut fleet = FleetServiceClient::new(scene.authorized());
     let all = fleet
@@ -81,8 +81,8 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
 }
 
 #[tokio::test]
-async fn where_several_agents_may_be_meant_their_ids_are_named_and_nothing_is_done() {
-    let scene = Scene::start().await;
+async fn an_ambiguous_agent_reference_fails_and_lists_the_ids() {
+    let scene = Fixture::start().await;
     let agents = [scene.agent("us-east").await, scene.agent("us-east").await];
     let ids = agents.each_ref().map(|agent| agent.id.to_string());
     let mut fleet = FleetServiceClient::new(scene.authorized());
@@ -116,8 +116,8 @@ async fn where_several_agents_may_be_meant_their_ids_are_named_and_nothing_is_do
 }
 
 #[tokio::test]
-async fn the_lateness_shown_is_the_greatest_of_the_agents_that_are_connected() {
-    let scene = Scene::start().await;
+async fn reported_lateness_is_the_maximum_of_connected_agents() {
+    let scene = Fixture::start().await;
     let (east, west) = (scene.agent("us-east").await, scene.agent("eu-west").await);
     for (agent, secs) in [(&east, 3), (&west, 1)] {
         let health = Health {
@@ -143,7 +143,7 @@ async fn the_lateness_shown_is_the_greatest_of_the_agents_that_are_connected() {
 async fn doctor_warns_before_and_after_an_agent_token_expires() {
     const DAY: Duration = Duration::from_hours(24);
     let clock = FastClock::start();
-    let scene = Scene::start_by(clock.clone()).await;
+    let scene = Fixture::start_by(clock.clone()).await;
     let _permanent = scene.agent("us-east").await;
     let region = Region::parse("eu-west").unwrap();
     let create = async || {
@@ -196,7 +196,7 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
 
 #[tokio::test]
 async fn all_problems_of_an_agent_token_request_are_listed_without_misplaced_tokens() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let digits = "0".repeat(32);
     let request = v1::CreateAgentTokenRequest {
         region: format!("vta_{digits}"),

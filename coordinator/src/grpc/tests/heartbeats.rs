@@ -12,7 +12,7 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
 use super::get as get_monitor;
-use super::scene::Scene;
+use super::scene::Fixture;
 use crate::engine::{Actor, NewApiToken, PingRequest};
 use crate::store::Role;
 
@@ -59,7 +59,7 @@ fn fields(status: &Status) -> Vec<String> {
 }
 
 /// A ping as the HTTP service hands it over.
-async fn ping(scene: &Scene, url: &str, signal: Signal, body: Option<&'static [u8]>) {
+async fn ping(scene: &Fixture, url: &str, signal: Signal, body: Option<&'static [u8]>) {
     let token = url.rsplit_once('/').expect("a ping URL").1;
     let target = scene.engine.find_ping(token).expect("a good token");
     let request = PingRequest {
@@ -82,7 +82,7 @@ async fn ping(scene: &Scene, url: &str, signal: Signal, body: Option<&'static [u
 
 #[tokio::test]
 async fn a_heartbeat_is_saved_shown_changed_and_removed() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let made = heartbeats
         .create_heartbeat(create("Nightly Job", every(25 * HOUR)))
@@ -164,8 +164,8 @@ async fn a_heartbeat_is_saved_shown_changed_and_removed() {
 }
 
 #[tokio::test]
-async fn what_is_malformed_is_refused_by_field_and_changes_nothing() {
-    let scene = Scene::start().await;
+async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let bad = v1::HeartbeatSpec {
         schedule: Some(Schedule::Cron(v1::CronSchedule {
@@ -209,8 +209,8 @@ async fn what_is_malformed_is_refused_by_field_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_slug_is_refused_while_another_has_it_and_a_changed_one_is_said() {
-    let scene = Scene::start().await;
+async fn a_duplicate_slug_is_rejected_and_a_slug_change_is_reported() {
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     for name in ["db backup", "web"] {
         let made = heartbeats.create_heartbeat(create(name, every(HOUR))).await;
@@ -256,7 +256,7 @@ async fn a_slug_is_refused_while_another_has_it_and_a_changed_one_is_said() {
 
 #[tokio::test]
 async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let made = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
@@ -316,7 +316,7 @@ async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
 
 #[tokio::test]
 async fn a_viewer_reads_and_sees_no_url() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let made = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
@@ -374,7 +374,7 @@ async fn a_viewer_reads_and_sees_no_url() {
 
 #[tokio::test]
 async fn pings_are_listed_with_their_runs_and_bodies() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let made = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
@@ -437,8 +437,8 @@ async fn pings_are_listed_with_their_runs_and_bodies() {
 }
 
 #[tokio::test]
-async fn who_asks_for_the_other_kind_is_told() {
-    let scene = Scene::start().await;
+async fn confusing_a_monitor_with_a_heartbeat_returns_a_hint() {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     let mut monitors = MonitorServiceClient::new(scene.authorized());
@@ -468,7 +468,7 @@ async fn who_asks_for_the_other_kind_is_told() {
 
 #[tokio::test]
 async fn heartbeats_are_listed_by_status_and_labels() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     for name in ["h0", "h1"] {
         let mut spec = every(HOUR);
@@ -497,8 +497,8 @@ async fn heartbeats_are_listed_by_status_and_labels() {
 }
 
 #[tokio::test]
-async fn pages_hold_every_heartbeat_once() {
-    let scene = Scene::start().await;
+async fn pagination_returns_every_heartbeat_once() {
+    let scene = Fixture::start().await;
     let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
     for n in 0..5 {
         let request = create(&format!("h{n}"), every(HOUR));

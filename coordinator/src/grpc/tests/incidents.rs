@@ -13,18 +13,18 @@ use vigilmon_proto::v1::incident_service_client::IncidentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 
-use super::scene::{FakeAgent, PATIENCE, Scene, down};
+use super::scene::{FakeAgent, Fixture, PATIENCE, down};
 use super::{api, create};
 use crate::store::HistoryRecord;
 
 /// A monitor whose only region sees it down, and its open incident.
-async fn an_outage(scene: &Scene) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
+async fn an_outage(scene: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
     an_outage_of(scene, api("https://example.com")).await
 }
 
 /// The same, of a monitor that is watched so.
 async fn an_outage_of(
-    scene: &Scene,
+    scene: &Fixture,
     spec: v1::MonitorSpec,
 ) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
     let agent = scene.agent("us-east").await;
@@ -61,8 +61,8 @@ async fn an_outage_of(
 }
 
 #[tokio::test]
-async fn the_evidence_says_which_capability_the_agents_of_a_region_lacked() {
-    let scene = Scene::start().await;
+async fn the_evidence_includes_the_capability_that_a_region_lacked() {
+    let scene = Fixture::start().await;
     let _old = scene.agent_that_can("eu-west", &["http"]).await;
     let mut spec = api("https://example.com");
     spec.quorum = "any".to_owned();
@@ -95,7 +95,7 @@ async fn the_evidence_says_which_capability_the_agents_of_a_region_lacked() {
 
 #[tokio::test]
 async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (_agent, monitor, id) = an_outage(&scene).await;
     let mut incidents = IncidentServiceClient::new(scene.authorized());
     let about = v1::ListIncidentsRequest {
@@ -165,8 +165,8 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
 }
 
 #[tokio::test]
-async fn an_incident_that_only_the_history_has_is_found_by_the_beginning_of_its_id() {
-    let scene = Scene::start().await;
+async fn an_archived_incident_is_found_by_id_prefix() {
+    let scene = Fixture::start().await;
     let (_agent, _, id) = an_outage(&scene).await;
     let recent = scene.engine.incident(id.parse().unwrap()).unwrap();
     let old = |bytes: [u8; 16]| {
@@ -201,7 +201,7 @@ async fn an_incident_that_only_the_history_has_is_found_by_the_beginning_of_its_
 
 #[tokio::test]
 async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (_agent, _, id) = an_outage(&scene).await;
     let newest = scene.engine.incident(id.parse().unwrap()).unwrap();
     let (state, history) = (
@@ -258,7 +258,7 @@ async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
 
 #[tokio::test]
 async fn results_are_listed_newest_first_each_once() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (_agent, _, _) = an_outage(&scene).await;
     let mut results = ResultServiceClient::new(scene.authorized());
     let mut outcomes = Vec::new();
@@ -287,7 +287,7 @@ async fn results_are_listed_newest_first_each_once() {
 
 #[tokio::test]
 async fn response_times_are_those_of_successful_checks() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (_agent, _, _) = an_outage(&scene).await;
     let mut results = ResultServiceClient::new(scene.authorized());
     let ask = v1::GetResponseTimesRequest {

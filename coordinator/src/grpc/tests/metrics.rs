@@ -3,10 +3,10 @@
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 
 /// The connected, lost and revoked agents of the region `eu`.
-async fn agents(scene: &Scene) -> [i64; 3] {
+async fn agents(scene: &Fixture) -> [i64; 3] {
     assert!(scene.engine.answers().await);
     let text = scene.engine.render_metrics().await.unwrap();
     ["connected", "lost", "revoked"].map(|state| {
@@ -18,7 +18,7 @@ async fn agents(scene: &Scene) -> [i64; 3] {
 
 #[tokio::test]
 async fn a_region_exports_every_agent_state_from_its_creation() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut fleet = FleetServiceClient::new(scene.authorized());
     let token = v1::CreateAgentTokenRequest {
         region: "eu".to_owned(),

@@ -9,14 +9,14 @@ use vigilmon_proto::convert::duration;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, Scene, down};
+use super::scene::{FakeAgent, Fixture, down};
 use super::{api, create, get};
 use crate::engine::{Actor, NewApiToken};
 use crate::store::Role;
 
 #[tokio::test]
 async fn a_monitor_is_saved_shown_changed_and_removed() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let mut spec = api("https://example.com/health?key=secret");
@@ -106,8 +106,8 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
 }
 
 #[tokio::test]
-async fn what_is_malformed_is_refused_by_field_and_changes_nothing() {
-    let scene = Scene::start().await;
+async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let fields = |status: &tonic::Status| -> Vec<String> {
@@ -172,8 +172,8 @@ async fn what_is_malformed_is_refused_by_field_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn pages_hold_every_monitor_once() {
-    let scene = Scene::start().await;
+async fn pagination_returns_every_monitor_once() {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     for n in 0..5 {
@@ -201,8 +201,8 @@ async fn pages_hold_every_monitor_once() {
 }
 
 #[tokio::test]
-async fn a_list_has_only_what_is_asked_for_by_status_and_labels() {
-    let scene = Scene::start().await;
+async fn the_list_is_filtered_by_status_and_labels() {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     for (name, team) in [("m0", "web"), ("m1", "web"), ("m2", "web"), ("m3", "mail")] {
@@ -245,8 +245,8 @@ async fn a_list_has_only_what_is_asked_for_by_status_and_labels() {
 }
 
 #[tokio::test]
-async fn a_check_answers_a_row_for_each_region() {
-    let scene = Scene::start().await;
+async fn an_on_demand_check_returns_one_result_per_region() {
+    let scene = Fixture::start().await;
     let mut agent = scene.agent("us-east").await;
     let by = crate::engine::Actor::coordinator();
     let empty = vigilmon_common::name::Region::parse("eu-west").unwrap();
@@ -287,7 +287,7 @@ async fn a_check_answers_a_row_for_each_region() {
 }
 
 #[tokio::test]
-async fn a_backend_by_its_address_is_asked_by_agents_that_know_how() {
+async fn checking_a_backend_by_address_requires_a_capable_agent() {
     let mut spec = api("https://example.com");
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.connect_to = "1.1.1.1:8443".to_owned();
@@ -296,7 +296,7 @@ async fn a_backend_by_its_address_is_asked_by_agents_that_know_how() {
 }
 
 #[tokio::test]
-async fn a_younger_kind_is_checked_by_agents_that_name_it() {
+async fn a_newer_check_type_runs_on_agents_that_advertise_it() {
     let tcp = v1::TcpCheck {
         address: "example.com:22".to_owned(),
         ..Default::default()
@@ -313,7 +313,7 @@ async fn a_younger_kind_is_checked_by_agents_that_name_it() {
 }
 
 async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let old = scene.agent_that_can("eu-west", &["http"]).await;
     let new = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
@@ -354,8 +354,8 @@ async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
 }
 
 #[tokio::test]
-async fn a_region_that_may_not_reach_the_target_says_so_in_place_of_a_vote() {
-    let scene = Scene::start().await;
+async fn a_region_that_denies_the_target_reports_the_reason_instead_of_voting() {
+    let scene = Fixture::start().await;
     let agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let request = v1::CreateMonitorRequest {
@@ -389,7 +389,7 @@ async fn a_region_that_may_not_reach_the_target_says_so_in_place_of_a_vote() {
 
 #[tokio::test]
 async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut admin = MonitorServiceClient::new(scene.authorized());
     let editor = NewApiToken {
@@ -454,7 +454,7 @@ async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it(
     use vigilmon_common::id::ProjectId;
     use vigilmon_common::project::{Project, ProjectName};
 
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let old = scene.agent_that_can("eu-west", &["http"]).await;
     let new = scene.agent("us-east").await;
     let project = Project {

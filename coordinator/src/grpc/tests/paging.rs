@@ -10,7 +10,7 @@ use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{api, create};
 use crate::engine::Actor;
 
@@ -18,7 +18,7 @@ fn team(name: &str) -> HashMap<String, String> {
     [("team".to_owned(), name.to_owned())].into()
 }
 
-async fn add_monitor(scene: &Scene, name: &str, of_team: &str) {
+async fn add_monitor(scene: &Fixture, name: &str, of_team: &str) {
     let spec = v1::MonitorSpec {
         labels: team(of_team),
         ..api("https://example.com")
@@ -27,7 +27,7 @@ async fn add_monitor(scene: &Scene, name: &str, of_team: &str) {
     client.create_monitor(create(name, spec)).await.unwrap();
 }
 
-async fn add_heartbeat(scene: &Scene, name: &str, of_team: &str) {
+async fn add_heartbeat(scene: &Fixture, name: &str, of_team: &str) {
     let every = duration(Duration::from_hours(1));
     let request = v1::CreateHeartbeatRequest {
         heartbeat: Some(v1::Heartbeat {
@@ -46,8 +46,8 @@ async fn add_heartbeat(scene: &Scene, name: &str, of_team: &str) {
 }
 
 /// Sorted by name: `Z`, `a`, `b-job`, `c`, `d`, `e-job`, `f-job`, `öl`, `支付`.
-async fn scene() -> Scene {
-    let scene = Scene::start().await;
+async fn scene() -> Fixture {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     for name in ["支付", "a", "öl", "d"] {
         add_monitor(&scene, name, "web").await;
@@ -63,7 +63,7 @@ async fn scene() -> Scene {
 
 /// The names on a page of two monitors, and the total.
 async fn monitors(
-    scene: &Scene,
+    scene: &Fixture,
     labels: HashMap<String, String>,
     token: &str,
     skip: i32,

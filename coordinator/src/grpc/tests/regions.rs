@@ -7,7 +7,7 @@ use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{api, create};
 
 fn spec(regions: &[&str]) -> v1::MonitorSpec {
@@ -17,13 +17,13 @@ fn spec(regions: &[&str]) -> v1::MonitorSpec {
     }
 }
 
-async fn add(scene: &Scene, name: &str, spec: v1::MonitorSpec) -> v1::Monitor {
+async fn add(scene: &Fixture, name: &str, spec: v1::MonitorSpec) -> v1::Monitor {
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let created = monitors.create_monitor(create(name, spec)).await;
     created.unwrap().into_inner()
 }
 
-async fn add_token(scene: &Scene, region: &str) -> v1::AgentToken {
+async fn add_token(scene: &Fixture, region: &str) -> v1::AgentToken {
     let request = v1::CreateAgentTokenRequest {
         region: region.to_owned(),
         ..Default::default()
@@ -34,7 +34,7 @@ async fn add_token(scene: &Scene, region: &str) -> v1::AgentToken {
 }
 
 async fn reassign(
-    scene: &Scene,
+    scene: &Fixture,
     (old, new): (&str, &str),
     dry_run: bool,
 ) -> Result<v1::ReassignRegionResponse, Status> {
@@ -48,13 +48,13 @@ async fn reassign(
     Ok(config.reassign_region(request).await?.into_inner())
 }
 
-fn regions(scene: &Scene, monitor: &str) -> String {
+fn regions(scene: &Fixture, monitor: &str) -> String {
     let monitor = scene.engine.monitor(monitor).unwrap();
     let regions: Vec<_> = monitor.spec.regions.iter().map(|r| r.as_str()).collect();
     regions.join(",")
 }
 
-async fn region_findings(scene: &Scene) -> Vec<v1::Finding> {
+async fn region_findings(scene: &Fixture) -> Vec<v1::Finding> {
     let mut admin = AdminServiceClient::new(scene.authorized());
     let response = admin.diagnose(v1::DiagnoseRequest {}).await.unwrap();
     let mut findings = response.into_inner().findings;
@@ -64,7 +64,7 @@ async fn region_findings(scene: &Scene) -> Vec<v1::Finding> {
 
 #[tokio::test]
 async fn saving_a_monitor_warns_if_too_few_regions_have_agents() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let _agent = scene.agent("a").await;
     add_token(&scene, "b").await;
     let warning = "the quorum (2 of 2 regions) cannot be reached because there is no agent in b";
@@ -88,7 +88,7 @@ async fn saving_a_monitor_warns_if_too_few_regions_have_agents() {
 
 #[tokio::test]
 async fn revoking_the_last_agent_of_a_region_warns_about_its_monitors() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (a, b) = (scene.agent("a").await, scene.agent("b").await);
     let _c = scene.agent("c").await;
     add(&scene, "api", spec(&[])).await;
@@ -130,7 +130,7 @@ async fn revoking_the_last_agent_of_a_region_warns_about_its_monitors() {
 
 #[tokio::test]
 async fn an_idle_region_is_reported_until_it_is_assigned() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let _a = scene.agent("a").await;
     assert_eq!(region_findings(&scene).await, []);
     add(&scene, "api", spec(&[])).await;
@@ -158,7 +158,7 @@ async fn an_idle_region_is_reported_until_it_is_assigned() {
 
 #[tokio::test]
 async fn a_region_change_lists_every_problem_and_changes_all_monitors_or_none() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     for region in ["a", "b", "c"] {
         add_token(&scene, region).await;
     }

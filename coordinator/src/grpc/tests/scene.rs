@@ -44,7 +44,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 /// The session of every agent here.
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
 
-pub(super) struct Scene {
+pub(super) struct Fixture {
     pub(super) engine: Handle,
     pub(super) gateway: Gateway,
     pub(super) token: String,
@@ -52,7 +52,7 @@ pub(super) struct Scene {
     tasks: Supervisor,
 }
 
-impl Scene {
+impl Fixture {
     pub(super) async fn start() -> Self {
         Self::start_by(SystemClock::shared()).await
     }

@@ -7,7 +7,7 @@ use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{api, create};
 use crate::engine::{Actor, NewApiToken};
 use crate::store::Role;
@@ -68,7 +68,7 @@ fn fields(refused: &Status) -> Vec<String> {
 }
 
 /// Two monitors, `api` and `shop`, and a heartbeat, `nightly`.
-async fn watch(scene: &Scene) {
+async fn watch(scene: &Fixture) {
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     for name in ["api", "shop"] {
@@ -96,8 +96,8 @@ async fn watch(scene: &Scene) {
 }
 
 #[tokio::test]
-async fn a_page_follows_what_it_shows_and_keeps_the_names_that_the_public_knows() {
-    let scene = Scene::start().await;
+async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
     let typed = ["Core/api=Public\u{a0}API", " shop", "nightly"];
@@ -140,8 +140,8 @@ async fn a_page_follows_what_it_shows_and_keeps_the_names_that_the_public_knows(
 }
 
 #[tokio::test]
-async fn a_mask_names_what_changes_and_an_etag_what_it_was_made_on() {
-    let scene = Scene::start().await;
+async fn an_update_respects_its_field_mask_and_etag() {
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
     let first = v1::StatusPage {
@@ -191,7 +191,7 @@ async fn a_mask_names_what_changes_and_an_etag_what_it_was_made_on() {
 
 #[tokio::test]
 async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
     let settings = |page: v1::StatusPage| {
@@ -221,8 +221,8 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
 }
 
 #[tokio::test]
-async fn everything_wrong_with_a_page_is_said_at_once() {
-    let scene = Scene::start().await;
+async fn all_problems_of_a_page_are_reported_together() {
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
     let wrong = v1::StatusPage {
@@ -257,8 +257,8 @@ async fn everything_wrong_with_a_page_is_said_at_once() {
 }
 
 #[tokio::test]
-async fn posts_are_numbered_and_a_mistaken_one_is_taken_back() {
-    let scene = Scene::start().await;
+async fn posts_are_numbered_and_can_be_deleted() {
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut pages = StatusPageServiceClient::new(scene.authorized());
     let none = pages.create_post(post(v1::PostStatus::Resolved, "x")).await;
@@ -312,7 +312,7 @@ async fn posts_are_numbered_and_a_mistaken_one_is_taken_back() {
 
 #[tokio::test]
 async fn viewers_read_pages_and_editors_change_them() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     watch(&scene).await;
     let mut tokens = Vec::new();
     for role in [Role::Viewer, Role::Editor] {

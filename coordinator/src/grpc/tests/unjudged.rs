@@ -10,14 +10,14 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, PATIENCE, Scene};
+use super::scene::{FakeAgent, Fixture, PATIENCE};
 use super::{api, create, get};
 use crate::fast_clock::FastClock;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Adds a monitor that is checked once an hour, so that its votes outlast a test.
-async fn watch(scene: &Scene, name: &str, regions: &[&str]) {
+async fn watch(scene: &Fixture, name: &str, regions: &[&str]) {
     let mut spec = api("https://example.com");
     spec.regions = regions.iter().map(|&region| region.to_owned()).collect();
     spec.interval = Some(Duration::from_secs(3600).try_into().unwrap());
@@ -25,7 +25,7 @@ async fn watch(scene: &Scene, name: &str, regions: &[&str]) {
     monitors.create_monitor(create(name, spec)).await.unwrap();
 }
 
-async fn report(scene: &Scene, agent: &FakeAgent, name: &str, outcome: Outcome) {
+async fn report(scene: &Fixture, agent: &FakeAgent, name: &str, outcome: Outcome) {
     let monitor = scene.engine.monitor(name).unwrap();
     let now = scene.engine.clock().now();
     let result = agent.result(monitor.id, monitor.spec.meaning(), now, outcome);
@@ -39,7 +39,7 @@ fn no_resolver() -> Outcome {
 
 /// Lets minutes pass until the open system incident is as wanted, or there is none.
 async fn system(
-    scene: &Scene,
+    scene: &Fixture,
     clock: &FastClock,
     code: ReasonCode,
     wanted: impl Fn(Option<&Incident>) -> bool,
@@ -68,7 +68,7 @@ fn affected(incident: &Incident) -> &[String] {
     }
 }
 
-async fn region_reason(scene: &Scene, name: &str) -> v1::Reason {
+async fn region_reason(scene: &Fixture, name: &str) -> v1::Reason {
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let monitor = monitors.get_monitor(get(name)).await.unwrap().into_inner();
     let mut regions = monitor.state.unwrap().regions;
@@ -76,9 +76,9 @@ async fn region_reason(scene: &Scene, name: &str) -> v1::Reason {
 }
 
 #[tokio::test]
-async fn monitors_that_nobody_can_judge_make_one_incident_until_all_have_a_verdict() {
+async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     let clock = FastClock::start();
-    let scene = Scene::start_by(clock.clone()).await;
+    let scene = Fixture::start_by(clock.clone()).await;
     let agent = scene.agent("us-east").await;
     for name in ["api", "cam", "web"] {
         watch(&scene, name, &["us-east"]).await;
@@ -127,7 +127,7 @@ async fn monitors_that_nobody_can_judge_make_one_incident_until_all_have_a_verdi
 #[tokio::test]
 async fn a_lost_region_counts_only_the_monitors_that_lost_their_verdict_by_it() {
     let clock = FastClock::start();
-    let scene = Scene::start_by(clock.clone()).await;
+    let scene = Fixture::start_by(clock.clone()).await;
     let (east, west) = (scene.agent("us-east").await, scene.agent("eu-west").await);
     for name in ["site", "blind"] {
         watch(&scene, name, &["us-east", "eu-west"]).await;

@@ -10,12 +10,12 @@ use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use super::{api, create, get};
 
 /// A span, as days before now.
 async fn ask(
-    scene: &Scene,
+    scene: &Fixture,
     refs: &[&str],
     (since, until): (Option<i64>, Option<i64>),
 ) -> Result<Vec<v1::Uptime>, Status> {
@@ -42,8 +42,8 @@ async fn ask(
     }
 }
 
-async fn scene() -> Scene {
-    let scene = Scene::start().await;
+async fn scene() -> Fixture {
+    let scene = Fixture::start().await;
     let _agent = scene.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let made = monitors.create_monitor(create("shop", api("https://example.com")));
@@ -70,7 +70,7 @@ async fn scene() -> Scene {
 }
 
 #[tokio::test]
-async fn a_report_has_those_that_are_named_or_all_by_name() {
+async fn a_report_has_the_requested_monitors_or_all_sorted_by_name() {
     let scene = scene().await;
     let names = async |refs: &[&str]| -> Vec<String> {
         let found = ask(&scene, refs, (None, None)).await.unwrap();
@@ -98,7 +98,7 @@ async fn a_report_has_those_that_are_named_or_all_by_name() {
 }
 
 #[tokio::test]
-async fn a_span_that_cannot_be_is_refused_with_the_remedy() {
+async fn an_invalid_period_is_rejected_with_a_remedy() {
     let scene = scene().await;
     let refused = async |since, until| {
         let refused = ask(&scene, &[], (since, until)).await.unwrap_err();

@@ -8,7 +8,7 @@ use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
-use super::scene::Scene;
+use super::scene::Fixture;
 use crate::api::{Method, Viewer};
 
 fn seconds(seconds: i64) -> prost_types::Duration {
@@ -36,14 +36,14 @@ fn create(heartbeat: v1::Heartbeat) -> v1::CreateHeartbeatRequest {
     }
 }
 
-fn authenticate(scene: &Scene, header: &str) -> Result<Viewer, String> {
+fn authenticate(scene: &Fixture, header: &str) -> Result<Viewer, String> {
     let headers = [(http::header::AUTHORIZATION, header.parse().unwrap())];
     let viewer = scene.gateway.authenticate(&headers.into_iter().collect());
     viewer.map_err(|error| error.to_string())
 }
 
 /// The fields that the method's validator reports.
-async fn invalid_fields(scene: &Scene, method: &str, request: impl Message) -> Vec<String> {
+async fn invalid_fields(scene: &Fixture, method: &str, request: impl Message) -> Vec<String> {
     let viewer = authenticate(scene, &format!("Bearer {}", scene.token)).unwrap();
     let method = Method::find(method).unwrap();
     let problems = method
@@ -58,7 +58,7 @@ async fn invalid_fields(scene: &Scene, method: &str, request: impl Message) -> V
 
 #[tokio::test]
 async fn a_malformed_authorization_header_is_explained() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     for (header, expected) in [
         (scene.token.as_str(), "lacks the Bearer scheme"),
         ("Basic abc", "lacks the Bearer scheme"),
@@ -76,7 +76,7 @@ async fn a_malformed_authorization_header_is_explained() {
 
 #[tokio::test]
 async fn an_update_reports_conversion_and_validation_errors_together() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = HeartbeatServiceClient::new(scene.authorized());
     client
         .create_heartbeat(create(heartbeat("job", 60, &[])))
@@ -105,7 +105,7 @@ async fn an_update_reports_conversion_and_validation_errors_together() {
 
 #[tokio::test]
 async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = HeartbeatServiceClient::new(scene.authorized());
     let job = create(heartbeat("job", 60, &[]));
     client.create_heartbeat(job.clone()).await.unwrap();
@@ -151,7 +151,7 @@ async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() 
 
 #[tokio::test]
 async fn validators_report_every_invalid_field() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let region = v1::CreateRegionRequest {
         project: String::new(),
         private: false,
@@ -190,7 +190,7 @@ async fn validators_report_every_invalid_field() {
 
 #[tokio::test]
 async fn too_many_escalation_steps_are_rejected_without_validating_each() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = RouteServiceClient::new(scene.authorized());
     for (count, expected) in [
         (100, "too many escalation steps"),

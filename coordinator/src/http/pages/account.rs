@@ -13,7 +13,7 @@ use vigilmon_common::public_url::BasePath;
 
 use self::form::{Link, render};
 use super::guard::{cookies, sign_in_path, user};
-use super::{Pages, refused, see_other};
+use super::{Pages, error_page, see_other};
 use crate::api::access::account::SignedIn;
 
 pub(super) mod code;
@@ -52,11 +52,11 @@ impl FromRequestParts<Pages> for SignedIn {
             if user(pages, &parts.headers).is_some() {
                 let text = "You are signed in with an API token or a sign-in link.";
                 let hint = "Sign out, then sign in with your email address.";
-                return refused(StatusCode::FORBIDDEN, "Account required", text, hint);
+                return error_page(StatusCode::FORBIDDEN, "Account required", text, hint);
             }
             if parts.method == Method::POST {
                 let text = "Your session has ended. Sign in, then try again.";
-                return refused(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
+                return error_page(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
             }
             see_other(&sign_in_path(parts.uri.path()))
         })

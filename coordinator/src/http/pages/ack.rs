@@ -9,8 +9,8 @@ use axum::response::{Html, IntoResponse, Response};
 use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::public_url::BasePath;
 
-use super::format::When;
-use super::{PageError, Pages, failed, refused};
+use super::format::HtmlTime;
+use super::{PageError, Pages, error_page, plain_error};
 use crate::api::access::ack::InvalidLink;
 
 #[derive(Template)]
@@ -20,19 +20,19 @@ struct AckPage<'a> {
     project_path: String,
     incident: &'a Incident,
     what: &'a str,
-    started: When,
+    started: HtmlTime,
     is_taken: bool,
 }
 
 fn invalid_link(error: InvalidLink) -> Response {
     match error {
-        InvalidLink::Unknown => refused(
+        InvalidLink::Unknown => error_page(
             StatusCode::NOT_FOUND,
             "Not found",
             "This link is incomplete, or its channel was deleted.",
             "Sign in to acknowledge the incident.",
         ),
-        InvalidLink::Resolved => refused(
+        InvalidLink::Resolved => error_page(
             StatusCode::GONE,
             "This incident is resolved",
             "It no longer needs to be acknowledged.",
@@ -43,7 +43,7 @@ fn invalid_link(error: InvalidLink) -> Response {
 
 pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
     let link = pages.ack_links.verify(&token);
-    link.map(|link| shown(&pages, link.incident()))
+    link.map(|link| render_page(&pages, link.incident()))
         .unwrap_or_else(invalid_link)
 }
 
@@ -57,13 +57,13 @@ pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>)
 async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, InvalidLink> {
     let link = pages.ack_links.verify(token)?;
     if is_taken(link.incident()) {
-        return Ok(shown(pages, link.incident()));
+        return Ok(render_page(pages, link.incident()));
     }
     Ok(match pages.ack_links.acknowledge(link).await {
-        Ok(incident) => shown(pages, &incident),
+        Ok(incident) => render_page(pages, &incident),
         // It may have been resolved or acknowledged in the meantime.
         Err(error) => match pages.ack_links.verify(token)?.incident() {
-            incident if is_taken(incident) => shown(pages, incident),
+            incident if is_taken(incident) => render_page(pages, incident),
             _ => PageError::from(error).into_response(),
         },
     })
@@ -73,7 +73,7 @@ fn is_taken(incident: &Incident) -> bool {
     incident.status == IncidentStatus::Acknowledged
 }
 
-fn shown(pages: &Pages, incident: &Incident) -> Response {
+fn render_page(pages: &Pages, incident: &Incident) -> Response {
     let page = AckPage {
         base: &pages.base,
         project_path: pages.ack_links.dashboard_path(incident),
@@ -82,11 +82,11 @@ fn shown(pages: &Pages, incident: &Incident) -> Response {
             Subject::Monitor(facts) => &facts.name,
             Subject::System(facts) => &facts.summary,
         },
-        started: When::at(incident.started_at),
+        started: HtmlTime::at(incident.started_at),
         is_taken: is_taken(incident),
     };
     match page.render() {
         Ok(page) => Html(page).into_response(),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
+        Err(_) => plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }

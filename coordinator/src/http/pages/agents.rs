@@ -14,8 +14,8 @@ use vigilmon_proto::{convert, v1};
 
 use self::condition::{AgentState, Problem, Quarantines};
 use self::revoke::{Confirmation, RegionUse};
-use super::format::When;
-use super::{Frame, PageResult, Pages, Wanted};
+use super::format::HtmlTime;
+use super::{Frame, PageResult, Pages, RenderMode};
 use crate::api::{self, Admin, AgentView, Resources, Viewer};
 
 pub(super) mod add;
@@ -67,7 +67,7 @@ struct AgentRow {
     name: String,
     state: AgentState,
     is_connected: bool,
-    since: When,
+    since: HtmlTime,
     monitors: String,
     build: String,
     load: String,
@@ -82,7 +82,7 @@ struct AgentToken {
     /// Empty if any name can use the token.
     agent_name: String,
     label: String,
-    created: Option<When>,
+    created: Option<HtmlTime>,
     is_valid: bool,
 }
 
@@ -95,7 +95,11 @@ impl AgentToken {
         let of = |token: v1::AgentToken| Self {
             is_valid: token.revoke_time.is_none()
                 && token.expire_time.is_none_or(|at| convert::time(&at) > now),
-            created: token.create_time.as_ref().map(convert::time).map(When::ago),
+            created: token
+                .create_time
+                .as_ref()
+                .map(convert::time)
+                .map(HtmlTime::ago),
             id: token.id,
             region: token.region,
             agent_name: token.agent_name,
@@ -105,7 +109,11 @@ impl AgentToken {
     }
 }
 
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> PageResult {
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: RenderMode,
+) -> PageResult {
     let frame = Frame::new(&pages, &ctx, HERE, "Agents");
     let mut tokens = match Admin::try_from(&ctx) {
         Ok(admin) => AgentToken::list(&admin).await?,
@@ -137,7 +145,7 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         unused_tokens: tokens,
         unlisted_tokens,
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// A region ID that is probably free. Region IDs are unique across projects.
@@ -249,7 +257,7 @@ impl Fleet<'_> {
             is_connected: agent.session.is_some(),
             since: record
                 .revoked_at
-                .map_or(When::ongoing(agent.since), When::ago),
+                .map_or(HtmlTime::ongoing(agent.since), HtmlTime::ago),
             monitors: counted(agent.monitors, "monitor"),
             build: record.build.clone(),
             load: load(agent).unwrap_or_default(),

@@ -7,7 +7,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 
-use super::failed;
+use super::plain_error;
 use crate::http::entity_tag;
 
 struct Asset {
@@ -70,7 +70,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
 /// Serves an asset by name.
 pub(super) async fn serve(Path(name): Path<String>, headers: HeaderMap) -> Response {
     let Some(asset) = ASSETS.iter().find(|asset| asset.name == name) else {
-        return failed(StatusCode::NOT_FOUND, "file not found");
+        return plain_error(StatusCode::NOT_FOUND, "file not found");
     };
     let known = headers
         .get(IF_NONE_MATCH)

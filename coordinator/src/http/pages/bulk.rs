@@ -19,10 +19,10 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_proto::convert;
 
-use super::fields::{Given, Sent, in_words};
-use super::form_page::{self, of_fields};
+use super::fields::{FormValues, SubmittedForm, format_problem};
+use super::form_page::{self, field_problems};
 use super::overview::OverviewQuery;
-use super::{Frame, PageResult, Pages, Wanted, see_other, unknown};
+use super::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 use crate::api::{self, ApiError, Editor, Viewer};
 
 mod labels;
@@ -101,7 +101,7 @@ struct Batch {
 
 impl Batch {
     /// Reads the selection. The batch is empty if the selection has problems.
-    fn selected(ctx: &Editor, action: Action, values: &Given) -> (Self, Problems) {
+    fn selected(ctx: &Editor, action: Action, values: &FormValues) -> (Self, Problems) {
         let mut references = values.lines("monitor");
         let problems = check_selection(references.len());
         if !problems.is_empty() {
@@ -131,7 +131,7 @@ impl Batch {
     }
 
     /// Applies the action. Fails without changing anything if the form is invalid.
-    async fn apply(&mut self, ctx: &Editor, values: &Given) -> api::Result<()> {
+    async fn apply(&mut self, ctx: &Editor, values: &FormValues) -> api::Result<()> {
         // A silence without monitors would match all of them.
         let Some(first) = self.pending.first().cloned() else {
             return Ok(());
@@ -172,7 +172,7 @@ impl Batch {
     }
 
     /// Creates one silence for all monitors.
-    async fn silence(&mut self, ctx: &Editor, values: &Given) -> api::Result<()> {
+    async fn silence(&mut self, ctx: &Editor, values: &FormValues) -> api::Result<()> {
         let mut problems = Problems::none();
         let text = values.one("for").trim();
         let span = duration::parse(text);
@@ -242,7 +242,7 @@ struct BulkPage {
     /// The overview to return to.
     query: OverviewQuery,
     batch: Batch,
-    given: Given,
+    given: FormValues,
     problems: Problems,
     /// The result so far, if some monitors were changed.
     notice: Option<Notice>,
@@ -251,7 +251,13 @@ struct BulkPage {
 }
 
 impl BulkPage {
-    fn new(pages: &Pages, ctx: &Editor, batch: Batch, values: Given, problems: Problems) -> Self {
+    fn new(
+        pages: &Pages,
+        ctx: &Editor,
+        batch: Batch,
+        values: FormValues,
+        problems: Problems,
+    ) -> Self {
         let title = match batch.pending.len() {
             0 => format!("{} monitors", batch.action.imperative()),
             count => format!(
@@ -307,7 +313,7 @@ impl BulkPage {
             true => it.field == field,
             false => field.is_empty(),
         });
-        selected.map(in_words).collect::<Vec<_>>().join("\n")
+        selected.map(format_problem).collect::<Vec<_>>().join("\n")
     }
 
     fn back(&self) -> String {
@@ -318,8 +324,8 @@ impl BulkPage {
         labels::removable(&self.batch.pending, &self.given)
     }
 
-    fn respond(&self, wanted: &Wanted, status: StatusCode) -> Response {
-        (status, wanted.answer(&self.frame, self, &self.as_main())).into_response()
+    fn respond(&self, wanted: &RenderMode, status: StatusCode) -> Response {
+        (status, wanted.respond(&self.frame, self, &self.as_main())).into_response()
     }
 }
 
@@ -327,10 +333,10 @@ impl BulkPage {
 pub(super) async fn form(
     State(pages): State<Pages>,
     viewer: Viewer,
-    wanted: Wanted,
+    wanted: RenderMode,
     Query(sent): Query<Vec<(String, String)>>,
 ) -> Response {
-    let values = Given::sent(sent);
+    let values = FormValues::from_pairs(sent);
     let action = Action::parse(values.one("do")).filter(|action| action.has_form());
     if let (Some(action), Ok(ctx)) = (action, Editor::try_from(&viewer)) {
         let (batch, problems) = Batch::selected(&ctx, action, &values);
@@ -345,9 +351,9 @@ pub(super) async fn form(
 fn open(
     pages: &Pages,
     ctx: &Editor,
-    wanted: &Wanted,
+    wanted: &RenderMode,
     batch: Batch,
-    mut values: Given,
+    mut values: FormValues,
     problems: Problems,
 ) -> Response {
     values.set("for", super::silences::DEFAULT_DURATION);
@@ -358,10 +364,10 @@ fn open(
 pub(super) async fn submit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
-    Form(sent): Sent,
+    wanted: RenderMode,
+    Form(sent): SubmittedForm,
 ) -> PageResult {
-    let values = Given::sent(sent);
+    let values = FormValues::from_pairs(sent);
     let Some(action) = Action::parse(values.one("do")) else {
         return Ok(unknown("action"));
     };
@@ -372,7 +378,7 @@ pub(super) async fn submit(
         return Ok(open(&pages, &ctx, &wanted, batch, values, problems));
     }
     if let Err(error) = batch.apply(&ctx, &values).await {
-        problems = of_fields(error)?;
+        problems = field_problems(error)?;
     }
     if problems.is_empty() && batch.failures.is_empty() {
         let query = OverviewQuery::parse(values.one("view"));

@@ -9,7 +9,7 @@ use vigilmon_common::notify::channel::Channel;
 
 use super::silences::Silences;
 use super::system_incidents::{SystemIncident, SystemIncidents};
-use super::{Frame, Pages, Wanted, see_other};
+use super::{Frame, Pages, RenderMode, see_other};
 use crate::api::{Resources, Viewer};
 
 pub(super) mod form;
@@ -57,7 +57,7 @@ struct ChannelsPage {
     rows: Vec<Row>,
 }
 
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted) -> Response {
+pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: RenderMode) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let incidents = SystemIncidents::open(&ctx);
     let routing = ctx.effective_routing();
@@ -78,7 +78,7 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Wanted
         silences,
         rows,
     };
-    wanted.answer(&page.frame, &page, &page.as_main())
+    wanted.respond(&page.frame, &page, &page.as_main())
 }
 
 /// The path of a channel's page.

@@ -17,7 +17,7 @@ use vigilmon_proto::v1::check_monitor_request::Target;
 
 use super::monitor::{HINT, facts, path};
 use super::phases::Timing;
-use super::{Frame, PageResult, Pages, Wanted, failed};
+use super::{Frame, PageResult, Pages, RenderMode, plain_error};
 use crate::api::{self, CheckRow, Editor, Viewer};
 use crate::http::UNBUFFERED;
 
@@ -57,7 +57,7 @@ struct RunRow {
 pub(super) async fn run(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
@@ -68,7 +68,7 @@ pub(super) async fn run(
         rows: ROWS,
     };
     let Ok(page) = page.render() else {
-        return Ok(failed(
+        return Ok(plain_error(
             StatusCode::INTERNAL_SERVER_ERROR,
             "cannot render this page",
         ));
@@ -129,7 +129,8 @@ impl RunRow {
             agent: agent.unwrap_or_default(),
             outcome,
             reason,
-            suggested: observation.and_then(|observation| white_space::suggested(&observation.hint)),
+            suggested: observation
+                .and_then(|observation| white_space::suggested(&observation.hint)),
             instead: None,
             hint: None,
             is_form: false,

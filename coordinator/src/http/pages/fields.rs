@@ -29,16 +29,18 @@ mod layout;
 mod password;
 mod untouched;
 
-pub(super) use given::{Given, Sent};
-pub(super) use layout::{ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, NOTIFY, Values, look};
+pub(super) use given::{FormValues, SubmittedForm};
+pub(super) use layout::{
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, look,
+};
 use password::PasswordInput;
 
 /// The group for keys that a layout does not list.
-const MORE: &str = "Advanced";
+const ADVANCED_GROUP: &str = "Advanced";
 /// The number of empty rows for new escalation steps.
 const SPARE_STEPS: usize = 2;
 /// The maximum number of names suggested below a list.
-const OFFERED_MAX: usize = 200;
+const SUGGESTED_NAMES_MAX: usize = 200;
 
 /// The form for one key table and, if the table has several types, for one of them.
 pub(super) struct Form<M: 'static> {
@@ -56,7 +58,7 @@ struct Leaf<M: 'static> {
 
 /// The options for selection fields.
 #[derive(Default)]
-pub(super) struct Lists {
+pub(super) struct FormOptions {
     notify_hint: String,
     /// Pairs of ID and name.
     channels: Vec<(String, String)>,
@@ -67,7 +69,7 @@ pub(super) struct Lists {
 
 /// A concurrently edited field that saving would overwrite.
 #[derive(Debug, Eq, PartialEq)]
-pub(super) struct Over {
+pub(super) struct OverwrittenField {
     pub(super) field: String,
     pub(super) from: String,
     pub(super) to: String,
@@ -77,12 +79,12 @@ pub(super) struct Over {
 #[derive(Template)]
 #[template(path = "pages/fields.html")]
 pub(super) struct Fields {
-    groups: Vec<ShownGroup>,
+    groups: Vec<FieldGroup>,
     /// Errors that belong to no field.
     pub(super) others: Vec<String>,
 }
 
-struct ShownGroup {
+struct FieldGroup {
     title: &'static str,
     open: bool,
     fields: Vec<Field>,
@@ -101,7 +103,7 @@ struct Field {
     /// Whether the field has `autofocus`.
     begins: bool,
     /// The ID of the field from which a script derives this field's value.
-    made_of: String,
+    derived_from: String,
     /// Whether the field spans the full width.
     wide: bool,
     /// The case for which it is shown, if any.
@@ -123,7 +125,7 @@ enum Input {
     /// A list with one entry per line, and separately its multiline entries.
     Lines(String, Vec<String>),
     /// A list with one entry per line, and suggested names.
-    Names(String, Offered),
+    Names(String, SuggestedNames),
     /// An image as a `data:` URL, for which a script shows a file picker.
     Image(String),
     /// A text input to which a script adds a color picker.
@@ -138,7 +140,7 @@ enum Input {
 }
 
 /// Names that can be added to a list.
-struct Offered {
+struct SuggestedNames {
     /// Each name and whether it is already listed. A script suggests a listed name once it is
     /// removed.
     names: Vec<(String, bool)>,
@@ -146,10 +148,13 @@ struct Offered {
     more: usize,
 }
 
-impl Offered {
+impl SuggestedNames {
     /// The number of names that are not on the list.
     fn others(&self) -> usize {
-        self.names.iter().filter(|(_, is_listed)| !is_listed).count()
+        self.names
+            .iter()
+            .filter(|(_, is_listed)| !is_listed)
+            .count()
     }
 }
 
@@ -207,7 +212,7 @@ impl Fields {
     }
 
     /// Focuses the first field.
-    pub(super) fn begin(&mut self) {
+    pub(super) fn focus_first(&mut self) {
         let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);
         if let Some(first) = fields.next() {
             first.begins = true;
@@ -230,7 +235,7 @@ fn notify_hint(directory: &Resources) -> String {
     }
 }
 
-impl Lists {
+impl FormOptions {
     pub(super) fn of(directory: &Resources, layout: &Layout) -> Self {
         let watched = layout
             .has(Values::Watched)
@@ -260,7 +265,7 @@ impl Lists {
     }
 
     /// Replaces the channel IDs in `text` with names.
-    fn named(&self, text: &str) -> String {
+    fn with_channel_names(&self, text: &str) -> String {
         let channels = self.channels.iter();
         channels.fold(text.to_owned(), |text, (id, name)| text.replace(id, name))
     }
@@ -275,13 +280,18 @@ pub(super) fn watched_names(directory: &Resources) -> impl Iterator<Item = Strin
 
 impl<M: Default + 'static> Form<M> {
     fn leaves(&self) -> Vec<Leaf<M>> {
-        fn below<M>(table: &'static Table<M>, kind: &str, prefix: &str, leaves: &mut Vec<Leaf<M>>) {
+        fn collect_leaves<M>(
+            table: &'static Table<M>,
+            kind: &str,
+            prefix: &str,
+            leaves: &mut Vec<Leaf<M>>,
+        ) {
             for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
                 match &key.value {
                     // This nesting exists only in files, so error paths omit it.
-                    ValueType::Map(inner) => below(inner, kind, prefix, leaves),
+                    ValueType::Map(inner) => collect_leaves(inner, kind, prefix, leaves),
                     ValueType::Kind(inner, _) if key.name == kind => {
-                        below(inner, kind, &format!("{kind}."), leaves);
+                        collect_leaves(inner, kind, &format!("{kind}."), leaves);
                     }
                     ValueType::Kind(..) => {}
                     _ => leaves.push(Leaf {
@@ -292,19 +302,22 @@ impl<M: Default + 'static> Form<M> {
             }
         }
         let mut leaves = Vec::new();
-        below(self.table, self.kind, "", &mut leaves);
+        collect_leaves(self.table, self.kind, "", &mut leaves);
         leaves
     }
 
     /// The form values for `message`. Fields with their default value stay empty.
-    pub(super) fn filled(&self, name: &str, message: &M, lists: &Lists) -> Given {
-        let mut values = Given::default();
+    pub(super) fn filled(&self, name: &str, message: &M, lists: &FormOptions) -> FormValues {
+        let mut values = FormValues::default();
         values.set("name", name);
         for leaf in self.leaves() {
-            let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
-            let texts = said(leaf.key, message);
+            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+            let texts = non_default_texts(leaf.key, message);
             let texts = match widget {
-                Way::Steps => texts.iter().map(|text| lists.named(text)).collect(),
+                Widget::Steps => texts
+                    .iter()
+                    .map(|text| lists.with_channel_names(text))
+                    .collect(),
                 _ => texts,
             };
             values.fill(&leaf.path, widget, texts);
@@ -316,7 +329,12 @@ impl<M: Default + 'static> Form<M> {
     ///
     /// Browsers normalize line endings, so a value that differs from `stored` only in those keeps
     /// the stored text.
-    pub(super) fn read(&self, values: &Given, stored: Option<&M>, problems: &mut Problems) -> M {
+    pub(super) fn read(
+        &self,
+        values: &FormValues,
+        stored: Option<&M>,
+        problems: &mut Problems,
+    ) -> M {
         let mut message = M::default();
         for key in self.table.keys {
             if let ValueType::Kind(_, case) = &key.value
@@ -325,28 +343,29 @@ impl<M: Default + 'static> Form<M> {
                 (case.choose)(&mut message);
             }
         }
-        let filled = stored.map(|stored| (stored, self.filled("", stored, &Lists::default())));
+        let filled =
+            stored.map(|stored| (stored, self.filled("", stored, &FormOptions::default())));
         for leaf in self.leaves() {
             // An untouched field keeps its stored value. An empty one leaves its key unset.
             if let Some((stored, filled)) = &filled
-                && !said::<M>(leaf.key, stored).is_empty()
+                && !non_default_texts::<M>(leaf.key, stored).is_empty()
                 && self.is_field_untouched(&leaf, values, filled)
                 && untouched::copy_stored(leaf.key, stored, &mut message)
             {
                 continue;
             }
-            let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
+            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
             let mut texts = values.texts(&leaf.path, widget, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));
             for text in &mut texts {
                 let mut kept = kept.iter().flatten();
-                if let Some(kept) = kept.find(|kept| given::with_plain_line_ends(kept) == *text) {
+                if let Some(kept) = kept.find(|kept| given::normalize_line_endings(kept) == *text) {
                     text.clone_from(kept);
                 }
             }
             for error in leaf.key.read(&texts, &mut message) {
                 let remedy = match widget {
-                    Way::Steps => "enter a delay such as 15m and the channels to notify",
+                    Widget::Steps => "enter a delay such as 15m and the channels to notify",
                     _ => error.remedy,
                 };
                 problems.add(&leaf.path, error.message, remedy);
@@ -356,12 +375,17 @@ impl<M: Default + 'static> Form<M> {
     }
 
     /// Builds the fields for display, each with its errors.
-    pub(super) fn fields(&self, values: &Given, lists: &Lists, problems: &Problems) -> Fields {
+    pub(super) fn fields(
+        &self,
+        values: &FormValues,
+        lists: &FormOptions,
+        problems: &Problems,
+    ) -> Fields {
         let mut leaves = self.leaves();
         let mut groups: Vec<(&'static str, Vec<Leaf<M>>)> = Vec::new();
         for group in self.layout.groups {
             let mut own = Vec::new();
-            for look in group.looks {
+            for look in group.fields {
                 if let Some(at) = leaves.iter().position(|leaf| leaf.path == look.path) {
                     own.push(leaves.remove(at));
                 }
@@ -373,9 +397,12 @@ impl<M: Default + 'static> Form<M> {
         if let Some((_, first)) = groups.first_mut() {
             first.extend(needed);
         }
-        match groups.iter_mut().find(|(title, _)| *title == MORE) {
+        match groups
+            .iter_mut()
+            .find(|(title, _)| *title == ADVANCED_GROUP)
+        {
             Some((_, more)) => more.extend(others),
-            None => groups.push((MORE, others)),
+            None => groups.push((ADVANCED_GROUP, others)),
         }
         groups.retain(|(_, leaves)| !leaves.is_empty());
 
@@ -385,7 +412,7 @@ impl<M: Default + 'static> Form<M> {
             .collect();
         let has_no_field = |one: &&Problem| !paths.iter().any(|path| is_about(one, path));
         let general_errors = problems.as_slice().iter().filter(has_no_field);
-        let general_errors = general_errors.map(with_its_field).collect();
+        let general_errors = general_errors.map(format_problem_with_field).collect();
         let first_invalid = paths
             .iter()
             .find(|path| problems.as_slice().iter().any(|one| is_about(one, path)));
@@ -399,14 +426,14 @@ impl<M: Default + 'static> Form<M> {
                 ..self.field(leaf, values, lists, problems)
             };
             let fields: Vec<Field> = leaves.iter().map(field).collect();
-            ShownGroup {
+            FieldGroup {
                 title,
                 open: fields.iter().any(|one| !one.wrong.is_empty())
                     || leaves.iter().any(|leaf| self.is_set(leaf, values, lists)),
                 fields,
             }
         });
-        let mut groups: Vec<ShownGroup> = shown.collect();
+        let mut groups: Vec<FieldGroup> = shown.collect();
         if let (Some((at, look)), Some(first)) = (self.layout.selector(), groups.first_mut()) {
             first
                 .fields
@@ -419,8 +446,8 @@ impl<M: Default + 'static> Form<M> {
     }
 
     /// Whether a field differs from its default.
-    fn is_set(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists) -> bool {
-        let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
+    fn is_set(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> bool {
+        let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
         let texts = values.texts(&leaf.path, widget, leaf.key);
         let all_regions =
             matches!(leaf.key.value, ValueType::Regions(_)) && texts.len() == lists.regions.len();
@@ -428,11 +455,17 @@ impl<M: Default + 'static> Form<M> {
         !texts.is_empty() && texts != [default] && !all_regions
     }
 
-    fn field(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists, problems: &Problems) -> Field {
+    fn field(
+        &self,
+        leaf: &Leaf<M>,
+        values: &FormValues,
+        lists: &FormOptions,
+        problems: &Problems,
+    ) -> Field {
         let look = self.layout.look(&leaf.path);
         let own = problems.as_slice().iter();
         let own = own.filter(|one| is_about(one, &leaf.path));
-        let error = own.map(in_words).collect::<Vec<_>>().join("\n");
+        let error = own.map(format_problem).collect::<Vec<_>>().join("\n");
         let default = (leaf.key.default)(&M::default());
         let like = look.map_or("", |look| look.like);
         let input = self.input(leaf, values, lists);
@@ -450,7 +483,7 @@ impl<M: Default + 'static> Form<M> {
             like: if like.is_empty() { default } else { like }.to_owned(),
             wrong: error,
             begins: false,
-            made_of: look.map_or("", |look| look.made_of).replace('.', "-"),
+            derived_from: look.map_or("", |look| look.derived_from).replace('.', "-"),
             wide: match &input {
                 Input::Line(..) => !look.is_some_and(|look| look.short) && !is_short(leaf.key),
                 Input::One(_) | Input::Colour(_) => false,
@@ -466,35 +499,37 @@ impl<M: Default + 'static> Form<M> {
         }
     }
 
-    fn input(&self, leaf: &Leaf<M>, values: &Given, lists: &Lists) -> Input {
+    fn input(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> Input {
         let look = self.layout.look(&leaf.path);
         let path = &leaf.path;
         let line = || values.one(path).to_owned();
-        let value_source = look.map_or(Values::OfKey, |look| look.values);
-        match Way::of(leaf.key, look) {
-            Way::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
-            Way::Line if value_source == Values::Colour => Input::Colour(line()),
-            Way::Line if value_source == Values::Password => {
+        let value_source = look.map_or(Values::FromKey, |look| look.values);
+        match Widget::of(leaf.key, look) {
+            Widget::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
+            Widget::Line if value_source == Values::Colour => Input::Colour(line()),
+            Widget::Line if value_source == Values::Password => {
                 Input::Password(PasswordInput::of(values, path))
             }
-            Way::Line => Input::Line(line(), suggestions(value_source)),
-            Way::Area => Input::Area(line()),
-            Way::Lines if value_source == Values::Watched => {
+            Widget::Line => Input::Line(line(), suggestions(value_source)),
+            Widget::Area => Input::Area(line()),
+            Widget::Lines if value_source == Values::Watched => {
                 let mut offered = offered_names(&values.lines(path), &lists.watched);
                 if path == dependency::FIELD {
                     offered.names.retain(|(name, _)| name != values.one("name"));
                 }
                 Input::Names(line(), offered)
             }
-            Way::Lines => Input::Lines(line(), values.all(&given::whole(path)).to_vec()),
-            Way::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
-            Way::Steps => {
+            Widget::Lines => {
+                Input::Lines(line(), values.all(&given::multiline_field(path)).to_vec())
+            }
+            Widget::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
+            Widget::Steps => {
                 let names = lists.channels.iter().map(|(_, name)| name.clone());
                 let mut steps = values.steps(path);
                 steps.resize(steps.len() + SPARE_STEPS, Default::default());
                 Input::Steps(steps, names.collect())
             }
-            Way::One => {
+            Widget::One => {
                 let chosen = match values.one(path) {
                     "" => (leaf.key.default)(&M::default()),
                     chosen => chosen,
@@ -505,7 +540,7 @@ impl<M: Default + 'static> Form<M> {
                 }
                 Input::One(choices(all, &[chosen.to_owned()]))
             }
-            Way::Several => {
+            Widget::Several => {
                 Input::Several(choices(offered(leaf.key, look, lists), values.all(path)))
             }
         }
@@ -516,8 +551,8 @@ impl<M: Default + 'static> Form<M> {
         &self,
         (stored_name, stored): (&str, &M),
         (name, submitted): (&str, &M),
-        lists: &Lists,
-    ) -> Vec<Over> {
+        lists: &FormOptions,
+    ) -> Vec<OverwrittenField> {
         let mut changes = Vec::new();
         let mut note = |field: String, from: String, to: String| {
             if from != to {
@@ -526,7 +561,7 @@ impl<M: Default + 'static> Form<M> {
                     _ => text,
                 };
                 let (from, to) = (or_none(from), or_none(to));
-                changes.push(Over { field, from, to });
+                changes.push(OverwrittenField { field, from, to });
             }
         };
         let label = self.layout.look("name").map_or("Name", |look| look.label);
@@ -543,7 +578,7 @@ impl<M: Default + 'static> Form<M> {
                 let texts: Vec<_> = texts.map(|text| without_secret(leaf.key, text)).collect();
                 match &leaf.key.value {
                     ValueType::Steps(_) | ValueType::Names(_) | ValueType::Text(_) => {
-                        lists.named(&texts.join(", "))
+                        lists.with_channel_names(&texts.join(", "))
                     }
                     ValueType::Truth(_) if texts == ["true"] => "yes".to_owned(),
                     ValueType::Truth(_) => "no".to_owned(),
@@ -581,7 +616,7 @@ impl<M: Default + 'static> Form<M> {
 
 /// How a form represents the values of a key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Way {
+enum Widget {
     Line,
     Area,
     Lines,
@@ -591,8 +626,8 @@ enum Way {
     Steps,
 }
 
-impl Way {
-    fn of<M>(key: &Key<M>, look: Option<&Look>) -> Self {
+impl Widget {
+    fn of<M>(key: &Key<M>, look: Option<&FieldLayout>) -> Self {
         let of_channels = look.is_some_and(|look| look.values == Values::Channels);
         match &key.value {
             ValueType::Text(_) if of_channels => Self::One,
@@ -639,8 +674,8 @@ impl Field {
         if self.begins {
             text.push_str(" autofocus");
         }
-        if !self.made_of.is_empty() {
-            text.push_str(&format!(" data-made-of=\"{}\"", self.made_of));
+        if !self.derived_from.is_empty() {
+            text.push_str(&format!(" data-made-of=\"{}\"", self.derived_from));
         }
         if self.local_zone {
             text.push_str(" data-zone");
@@ -659,7 +694,7 @@ impl Field {
 }
 
 /// The values of a key, or none if it has its default.
-fn said<M>(key: &Key<M>, message: &M) -> Vec<String> {
+fn non_default_texts<M>(key: &Key<M>, message: &M) -> Vec<String> {
     let texts = key.texts(message);
     let default = (key.default)(message);
     if texts == [default] {
@@ -699,7 +734,7 @@ fn is_about(problem: &Problem, path: &str) -> bool {
 }
 
 /// Formats a problem and its remedy for a form, without CLI flags.
-pub(super) fn in_words(problem: &Problem) -> String {
+pub(super) fn format_problem(problem: &Problem) -> String {
     if problem.field.is_empty() {
         return sentences(&problem.message, &problem.remedy);
     }
@@ -726,10 +761,10 @@ fn without_commands(remedy: &str) -> String {
 }
 
 /// Formats a problem whose field is not in the form, prefixed with the field's name.
-fn with_its_field(problem: &Problem) -> String {
+fn format_problem_with_field(problem: &Problem) -> String {
     match problem.field.as_str() {
-        "" => in_words(problem),
-        field => format!("{field}: {}", in_words(problem)),
+        "" => format_problem(problem),
+        field => format!("{field}: {}", format_problem(problem)),
     }
 }
 
@@ -776,8 +811,12 @@ fn suggestions(values: Values) -> Vec<String> {
 }
 
 /// The value and label of each option.
-fn offered<M>(key: &Key<M>, look: Option<&Look>, lists: &Lists) -> Vec<(String, String)> {
-    let labels = look.map_or(&[][..], |look| look.called);
+fn offered<M>(
+    key: &Key<M>,
+    look: Option<&FieldLayout>,
+    lists: &FormOptions,
+) -> Vec<(String, String)> {
+    let labels = look.map_or(&[][..], |look| look.option_labels);
     let word = |word: &&str| {
         let name = labels.iter().find(|(known, _)| known == word);
         let name = name.map_or(*word, |(_, name)| name);
@@ -794,17 +833,18 @@ fn offered<M>(key: &Key<M>, look: Option<&Look>, lists: &Lists) -> Vec<(String, 
 }
 
 /// The names to suggest for a list of `[GROUP/]NAME[=PUBLIC NAME]` entries.
-fn offered_names(entries: &[String], watched: &[String]) -> Offered {
+fn offered_names(entries: &[String], watched: &[String]) -> SuggestedNames {
     let names = entries.iter().map(|entry| EntryParts::of(entry).name);
     let listed: BTreeSet<&str> = names.collect();
     let all = watched.iter();
-    let (already_listed, others): (Vec<_>, Vec<_>) = all.partition(|name| listed.contains(name.as_str()));
-    let more = others.len().saturating_sub(OFFERED_MAX);
-    let others = others.into_iter().take(OFFERED_MAX);
+    let (already_listed, others): (Vec<_>, Vec<_>) =
+        all.partition(|name| listed.contains(name.as_str()));
+    let more = others.len().saturating_sub(SUGGESTED_NAMES_MAX);
+    let others = others.into_iter().take(SUGGESTED_NAMES_MAX);
     let others = others.map(|name| (name.clone(), false));
-    let already_listed = already_listed.into_iter().take(OFFERED_MAX);
+    let already_listed = already_listed.into_iter().take(SUGGESTED_NAMES_MAX);
     let already_listed = already_listed.map(|name| (name.clone(), true));
-    Offered {
+    SuggestedNames {
         names: others.chain(already_listed).collect(),
         more,
     }

@@ -7,9 +7,9 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use vigilmon_common::problem::Problems;
 
-use super::fields::{Fields, Form, Given, Lists, Over};
+use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField};
 use super::monitor::preview::Preview;
-use super::{Frame, PageResult, Pages, Wanted, see_other};
+use super::{Frame, PageResult, Pages, RenderMode, see_other};
 use crate::api::{self, ApiError, Editor, Viewer};
 
 /// The maximum form size in bytes. A status page's form is the largest: up to 134 kB for the base64
@@ -58,7 +58,7 @@ pub(super) struct FormPage {
     /// Whether the form is displayed again with errors.
     pub(super) refused: bool,
     /// Concurrent changes that saving would overwrite.
-    pub(super) over: Vec<Over>,
+    pub(super) over: Vec<OverwrittenField>,
     /// Whether the object can be tested before it is saved.
     pub(super) can_try: bool,
     /// The placeholder for streamed results, during a test.
@@ -73,8 +73,8 @@ impl FormPage {
         self.kinds.chunk_by(|a, b| a.group == b.group).collect()
     }
 
-    pub(super) fn answer(&self, wanted: &Wanted) -> Response {
-        let response = wanted.answer(&self.frame, self, &self.as_main());
+    pub(super) fn respond(&self, wanted: &RenderMode) -> Response {
+        let response = wanted.respond(&self.frame, self, &self.as_main());
         let status = match (self.refused, self.over.is_empty()) {
             (true, _) => StatusCode::UNPROCESSABLE_ENTITY,
             (false, false) => StatusCode::CONFLICT,
@@ -108,7 +108,7 @@ pub(super) struct Stored<M> {
 }
 
 /// Whether a form creates or edits an object.
-pub(super) enum About<M> {
+pub(super) enum FormMode<M> {
     New {
         heading: &'static str,
         /// The path of the form.
@@ -122,32 +122,32 @@ pub(super) enum About<M> {
 }
 
 /// A request to display or submit a form.
-pub(super) struct Asking<'a, M: 'static> {
+pub(super) struct FormRequest<'a, M: 'static> {
     pub(super) pages: &'a Pages,
     pub(super) ctx: &'a Editor,
-    pub(super) wanted: Wanted,
+    pub(super) render_mode: RenderMode,
     /// The active navigation item.
     pub(super) here: &'static str,
     /// The page that lists objects of this type.
     pub(super) list: Link,
     pub(super) can_try: bool,
     pub(super) form: Form<M>,
-    pub(super) about: About<M>,
+    pub(super) mode: FormMode<M>,
     /// Reads the current version of an object.
     pub(super) load: fn(&Viewer, &str) -> api::Result<Stored<M>>,
 }
 
-impl<M: Default + 'static> Asking<'_, M> {
-    fn lists(&self) -> Lists {
+impl<M: Default + 'static> FormRequest<'_, M> {
+    fn lists(&self) -> FormOptions {
         let directory = self.ctx.resources();
-        let lists = Lists::of(&directory, self.form.layout);
-        match &self.about {
-            About::New { .. } => lists,
-            About::Edited(stored) => lists.without_dependents(&directory, &stored.id),
+        let lists = FormOptions::of(&directory, self.form.layout);
+        match &self.mode {
+            FormMode::New { .. } => lists,
+            FormMode::Edited(stored) => lists.without_dependents(&directory, &stored.id),
         }
     }
 
-    pub(super) fn filled(&self, stored: &Stored<M>) -> Given {
+    pub(super) fn filled(&self, stored: &Stored<M>) -> FormValues {
         let lists = self.lists();
         let mut values = self.form.filled(&stored.name, &stored.message, &lists);
         values.set("version", stored.version.to_string());
@@ -155,29 +155,29 @@ impl<M: Default + 'static> Asking<'_, M> {
     }
 
     /// Responds with the form in its initial state.
-    pub(super) fn begin(&self) -> Response {
-        match &self.about {
-            About::New { .. } => self.begin_with(&Given::default()),
-            About::Edited(stored) => self.answer(&self.filled(stored), &Problems::none()),
+    pub(super) fn initial_response(&self) -> Response {
+        match &self.mode {
+            FormMode::New { .. } => self.prefilled_response(&FormValues::default()),
+            FormMode::Edited(stored) => self.respond(&self.filled(stored), &Problems::none()),
         }
     }
 
     /// The form of a new object, filled with a proposal.
-    pub(super) fn begin_with(&self, proposal: &Given) -> Response {
+    pub(super) fn prefilled_response(&self, proposal: &FormValues) -> Response {
         let mut page = self.page(proposal, &Problems::none());
-        page.fields.begin();
-        page.answer(&self.wanted)
+        page.fields.focus_first();
+        page.respond(&self.render_mode)
     }
 
-    pub(super) fn answer(&self, values: &Given, problems: &Problems) -> Response {
-        self.page(values, problems).answer(&self.wanted)
+    pub(super) fn respond(&self, values: &FormValues, problems: &Problems) -> Response {
+        self.page(values, problems).respond(&self.render_mode)
     }
 
-    pub(super) fn page(&self, values: &Given, problems: &Problems) -> FormPage {
+    pub(super) fn page(&self, values: &FormValues, problems: &Problems) -> FormPage {
         let mut above = vec![self.list.clone()];
         let mut hidden = Vec::new();
-        let (heading, action, kinds) = match &self.about {
-            About::New {
+        let (heading, action, kinds) = match &self.mode {
+            FormMode::New {
                 heading,
                 form,
                 kinds,
@@ -186,7 +186,7 @@ impl<M: Default + 'static> Asking<'_, M> {
                 hidden.extend(like.iter().map(|(id, _)| ("like", id.clone())));
                 ((*heading).to_owned(), form, kinds.clone())
             }
-            About::Edited(stored) => {
+            FormMode::Edited(stored) => {
                 hidden.push(("version", values.one("version").to_owned()));
                 above.push(Link::to(&stored.page, &stored.name));
                 (format!("Edit {}", stored.name), &stored.form, Vec::new())
@@ -212,17 +212,17 @@ impl<M: Default + 'static> Asking<'_, M> {
     }
 
     /// Parses the submitted values. Invalid ones are added to `problems`.
-    pub(super) fn read(&self, values: &Given, problems: &mut Problems) -> M {
-        let stored = match &self.about {
-            About::New { like, .. } => like.as_ref().map(|(_, message)| message),
-            About::Edited(stored) => Some(&stored.message),
+    pub(super) fn read(&self, values: &FormValues, problems: &mut Problems) -> M {
+        let stored = match &self.mode {
+            FormMode::New { like, .. } => like.as_ref().map(|(_, message)| message),
+            FormMode::Edited(stored) => Some(&stored.message),
         };
         self.form.read(values, stored, problems)
     }
 
     /// Redirects to the object without saving it, if the form was submitted unchanged.
-    pub(super) fn skip_untouched(&self, values: &Given) -> Option<Response> {
-        let About::Edited(stored) = &self.about else {
+    pub(super) fn skip_untouched(&self, values: &FormValues) -> Option<Response> {
+        let FormMode::Edited(stored) = &self.mode else {
             return None;
         };
         let is_untouched = self.form.is_untouched(values, &self.filled(stored));
@@ -230,39 +230,39 @@ impl<M: Default + 'static> Asking<'_, M> {
     }
 
     /// Whether the object changed after the form was loaded.
-    pub(super) fn is_late(&self, values: &Given) -> bool {
-        matches!(&self.about, About::Edited(stored) if stored.version != version(values))
+    pub(super) fn is_stale(&self, values: &FormValues) -> bool {
+        matches!(&self.mode, FormMode::Edited(stored) if stored.version != version(values))
     }
 
     /// The ID of the object to update.
     pub(super) fn edited_id(&self) -> Option<String> {
-        match &self.about {
-            About::Edited(stored) => Some(stored.id.clone()),
-            About::New { .. } => None,
+        match &self.mode {
+            FormMode::Edited(stored) => Some(stored.id.clone()),
+            FormMode::New { .. } => None,
         }
     }
 
     /// The name that was entered. An edit needs one too: the API would keep the stored name.
-    pub(super) fn name(&self, values: &Given, problems: &mut Problems) -> String {
+    pub(super) fn name(&self, values: &FormValues, problems: &mut Problems) -> String {
         let name = values.one("name").trim();
-        if name.is_empty() && matches!(self.about, About::Edited(_)) {
+        if name.is_empty() && matches!(self.mode, FormMode::Edited(_)) {
             problems.add("name", "must not be empty", "enter a name");
         }
         name.to_owned()
     }
 
     /// The response to a form that could not be saved. `submitted` is the parsed form.
-    pub(super) fn refused(self, values: Given, submitted: &M, error: ApiError) -> PageResult {
+    pub(super) fn refused(self, values: FormValues, submitted: &M, error: ApiError) -> PageResult {
         match error {
-            ApiError::Conflict { .. } => self.too_late(values, submitted),
-            error => Ok(self.answer(&values, &of_fields(error)?)),
+            ApiError::Conflict { .. } => self.conflict_response(values, submitted),
+            error => Ok(self.respond(&values, &field_problems(error)?)),
         }
     }
 
     /// The form with the changes that saving it anyway would make to the current version.
-    pub(super) fn too_late(self, mut values: Given, submitted: &M) -> PageResult {
-        let About::Edited(stored) = &self.about else {
-            return Ok(self.answer(&values, &Problems::none()));
+    pub(super) fn conflict_response(self, mut values: FormValues, submitted: &M) -> PageResult {
+        let FormMode::Edited(stored) = &self.mode else {
+            return Ok(self.respond(&values, &Problems::none()));
         };
         let current = (self.load)(self.ctx, &stored.id)?;
         let (from, to) = (current.name.as_str(), values.one("name").trim());
@@ -274,10 +274,13 @@ impl<M: Default + 'static> Asking<'_, M> {
             return Ok(see_other(&current.page));
         }
         values.set("version", current.version.to_string());
-        let about = About::Edited(current);
-        let form_request = Self { about, ..self };
+        let about = FormMode::Edited(current);
+        let form_request = Self {
+            mode: about,
+            ..self
+        };
         let page = form_request.page(&values, &Problems::none());
-        Ok(FormPage { over, ..page }.answer(&form_request.wanted))
+        Ok(FormPage { over, ..page }.respond(&form_request.render_mode))
     }
 }
 
@@ -300,13 +303,13 @@ where
 }
 
 /// The version of the object that the form was filled with.
-pub(super) fn version(values: &Given) -> u64 {
+pub(super) fn version(values: &FormValues) -> u64 {
     values.one("version").parse().unwrap_or_default()
 }
 
 /// The problems to show in a form that is displayed again with its input. Fails if the error is not
 /// about the input, for example if the object was deleted.
-pub(super) fn of_fields(error: ApiError) -> api::Result<Problems> {
+pub(super) fn field_problems(error: ApiError) -> api::Result<Problems> {
     let mut problems = Problems::none();
     match error {
         ApiError::Invalid(found) => problems = found,

@@ -11,13 +11,13 @@ use vigilmon_common::time::Time;
 
 /// A time rendered in UTC, which the page's script converts to local time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct When {
+pub(super) struct HtmlTime {
     at: Time,
     /// Selects the script's format. Empty for date and time.
     class: &'static str,
 }
 
-impl When {
+impl HtmlTime {
     /// Shown as a date and a time.
     pub(super) const fn at(at: Time) -> Self {
         Self { at, class: "" }
@@ -51,9 +51,9 @@ impl When {
 }
 
 /// The output contains no user input.
-impl HtmlSafe for When {}
+impl HtmlSafe for HtmlTime {}
 
-impl fmt::Display for When {
+impl fmt::Display for HtmlTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let iso = self.at.to_rfc3339();
         let text = iso.get(..19).unwrap_or(&iso).replace('T', " ");
@@ -72,7 +72,7 @@ impl fmt::Display for When {
 }
 
 /// Formats a duration: `850 ms`, `2m10s`.
-pub(super) fn lasting(span: Duration) -> String {
+pub(super) fn format_duration(span: Duration) -> String {
     match span.as_secs() {
         0 => duration::rounded(span),
         seconds => duration::format(Duration::from_secs(seconds)),
@@ -80,7 +80,7 @@ pub(super) fn lasting(span: Duration) -> String {
 }
 
 /// Formats a short duration: `< 1 ms`, `850 ms`, `1.40 s`.
-pub(super) fn measured(span: Duration) -> String {
+pub(super) fn format_latency(span: Duration) -> String {
     match span.as_millis() {
         0 => "< 1 ms".to_owned(),
         _ => duration::rounded(span),
@@ -88,10 +88,10 @@ pub(super) fn measured(span: Duration) -> String {
 }
 
 /// How long a run took: `850 ms`, `1.40 s`, `1m35s`.
-pub(super) fn ran(span: Duration) -> String {
+pub(super) fn format_run_time(span: Duration) -> String {
     match span.as_secs() {
-        0..10 => measured(span),
-        _ => lasting(span),
+        0..10 => format_latency(span),
+        _ => format_duration(span),
     }
 }
 
@@ -105,7 +105,7 @@ pub(super) const fn vote(standing: Standing) -> &'static str {
 }
 
 /// A one-line summary of a region's state.
-pub(super) fn said(region: &RegionView) -> String {
+pub(super) fn region_summary(region: &RegionView) -> String {
     match (&region.reason, region.standing) {
         (Some(reason), _) => reason.to_string(),
         (None, Standing::Passing) => "up".to_owned(),
@@ -154,9 +154,9 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_shown_in_utc_and_known_to_scripts() {
+    fn a_time_renders_in_utc_with_a_datetime_attribute() {
         let at = Time::parse_rfc3339("2026-03-01T10:02:03.004Z").unwrap();
-        let shown = When::ago(at).to_string();
+        let shown = HtmlTime::ago(at).to_string();
         let wanted = "<time datetime=\"2026-03-01T10:02:03.004Z\" class=\"ago\">\
                       2026-03-01 10:02:03 UTC</time>";
         assert_eq!(shown, wanted);

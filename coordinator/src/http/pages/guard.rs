@@ -14,7 +14,7 @@ use url::Url;
 use vigilmon_common::project::ProjectName;
 
 use super::project_path::{self, LeavesProject};
-use super::{PART_HEADER, Pages, failed, refused, see_other};
+use super::{PART_HEADER, Pages, error_page, plain_error, see_other};
 use crate::api::{Admin, Editor, RequiredRole, Viewer};
 use crate::http::host_of;
 
@@ -99,12 +99,12 @@ fn is_from_script(parts: &Parts) -> bool {
 fn signed_out(parts: &Parts) -> Response {
     if is_from_script(parts) {
         let text = "not signed in; reload the page to sign in";
-        return failed(StatusCode::UNAUTHORIZED, text);
+        return plain_error(StatusCode::UNAUTHORIZED, text);
     }
     if parts.method != Method::GET {
         let text = "Your session has ended. To keep your input, sign in from another tab, then \
                     reload this page and resubmit the form.";
-        return refused(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
+        return error_page(StatusCode::UNAUTHORIZED, "Sign-in required", text, "");
     }
     let prefix = project_path::removed_prefix(&parts.extensions);
     let page = parts.uri.path_and_query().map_or("/", |path| path.as_str());
@@ -114,7 +114,7 @@ fn signed_out(parts: &Parts) -> Response {
 /// For operators, who can access every project that exists.
 fn unknown_project() -> Response {
     let (text, hint) = ("This project does not exist.", "Check the URL.");
-    refused(StatusCode::NOT_FOUND, "Not found", text, hint)
+    error_page(StatusCode::NOT_FOUND, "Not found", text, hint)
 }
 
 /// Redirects `/` to `home` and denies everything else. The response does not reveal whether the
@@ -124,7 +124,7 @@ fn no_access(parts: &Parts, home: &str) -> Response {
     if parts.uri.path() == "/" && !has_prefix && !is_from_script(parts) {
         return see_other(home);
     }
-    refused(
+    error_page(
         StatusCode::FORBIDDEN,
         "Permission denied",
         "This project does not exist, or you do not have access to it.",
@@ -164,7 +164,7 @@ fn lacks_role(viewer: &Viewer, required: RequiredRole) -> Response {
         Some(_) => format!("To {goal}, ask an admin of the project for the {required} role."),
         None => format!("To {goal}, sign in with a token that has the {required} role."),
     };
-    refused(StatusCode::FORBIDDEN, "Permission denied", &text, &hint)
+    error_page(StatusCode::FORBIDDEN, "Permission denied", &text, &hint)
 }
 
 /// The path of the sign-in page, which then redirects to `to`.
@@ -179,7 +179,7 @@ pub(super) fn sign_in_path(to: &str) -> String {
 }
 
 /// Returns `to` if it is a dashboard path, otherwise `/`. This prevents open redirects.
-pub(super) fn own_path(to: &str) -> &str {
+pub(super) fn safe_redirect_path(to: &str) -> &str {
     let plain = to.len() <= PATH_MAX
         && to.starts_with('/')
         && !to.starts_with("//")
@@ -199,10 +199,10 @@ pub(super) async fn same_origin(
     next: Next,
 ) -> Response {
     let safe = matches!(*request.method(), Method::GET | Method::HEAD);
-    if safe || is_ours(request.headers(), &pages.public_url) {
+    if safe || is_same_origin(request.headers(), &pages.public_url) {
         return next.run(request).await;
     }
-    refused(
+    error_page(
         StatusCode::FORBIDDEN,
         "Request blocked",
         "This request did not come from the dashboard (CSRF protection).",
@@ -211,7 +211,7 @@ pub(super) async fn same_origin(
     )
 }
 
-fn is_ours(headers: &HeaderMap, public_url: &Url) -> bool {
+fn is_same_origin(headers: &HeaderMap, public_url: &Url) -> bool {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     if let Some(site) = text("sec-fetch-site") {
         return site == "same-origin";
@@ -225,7 +225,8 @@ fn is_ours(headers: &HeaderMap, public_url: &Url) -> bool {
         text(HOST.as_str()).unwrap_or_default()
     );
     let host_origin = Url::parse(&host).map(|host| host.origin());
-    origin.origin() == public_url.origin() || host_origin.is_ok_and(|host_origin| host_origin == origin.origin())
+    origin.origin() == public_url.origin()
+        || host_origin.is_ok_and(|host_origin| host_origin == origin.origin())
 }
 
 #[cfg(test)]
@@ -235,9 +236,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sign_in_leads_to_own_pages_only() {
+    fn sign_in_redirects_only_to_dashboard_paths() {
         for own in ["/", "/incidents/5?x=1", "/monitors/a%2Fb"] {
-            assert_eq!(own_path(own), own);
+            assert_eq!(safe_redirect_path(own), own);
         }
         for foreign in [
             "",
@@ -251,20 +252,23 @@ mod tests {
             "/agents/../../other-site",
             "/%2e%2E/other-site",
         ] {
-            assert_eq!(own_path(foreign), "/", "{foreign}");
+            assert_eq!(safe_redirect_path(foreign), "/", "{foreign}");
         }
-        assert_eq!(own_path(&format!("/{}", "a".repeat(PATH_MAX))), "/");
+        assert_eq!(
+            safe_redirect_path(&format!("/{}", "a".repeat(PATH_MAX))),
+            "/"
+        );
     }
 
     #[test]
-    fn only_requests_of_our_own_pages_change_anything() {
+    fn only_same_origin_requests_pass_the_csrf_check() {
         let public = Url::parse("https://status.example.org/").unwrap();
         let from = |pairs: &[(&'static str, &str)]| {
             let mut headers = HeaderMap::new();
             for (name, value) in pairs {
                 headers.insert(*name, value.parse().unwrap());
             }
-            is_ours(&headers, &public)
+            is_same_origin(&headers, &public)
         };
         assert!(from(&[("sec-fetch-site", "same-origin")]));
         assert!(from(&[("origin", "https://status.example.org")]));
@@ -306,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn cookies_of_ours_are_found_among_others() {
+    fn session_cookies_are_found_among_other_cookies() {
         let public = Url::parse("http://127.0.0.1:8440/").unwrap();
         let mut headers = HeaderMap::new();
         headers.append(COOKIE, "a=b; vigilmon_8440=secret; c=d".parse().unwrap());

@@ -16,13 +16,13 @@ use vigilmon_common::time::Time;
 
 use self::pings::PingRow;
 use super::dependencies::Dependencies;
-use super::format::{When, ran};
-use super::heartbeats::Why;
+use super::format::{HtmlTime, format_run_time};
+use super::heartbeats::StatusReason;
 use super::incidents::IncidentRow;
 use super::phases::Bars;
 use super::silences::Silences;
 use super::uptime::{self, Figure};
-use super::{Frame, PageResult, Pages, Wanted, schedule};
+use super::{Frame, PageResult, Pages, RenderMode, schedule};
 use crate::api::{self, Editor, Object, Viewer};
 use crate::secret::OpenError;
 
@@ -32,11 +32,11 @@ mod given;
 pub(super) mod pings;
 
 /// The number of pings listed by default.
-const LISTED: usize = 20;
-const INCIDENTS: usize = 10;
+const PINGS_SHOWN: usize = 20;
+const INCIDENTS_SHOWN: usize = 10;
 
 #[derive(Deserialize)]
-pub(super) struct Asked {
+pub(super) struct PageQuery {
     /// `all` lists every retained ping.
     #[serde(default)]
     pings: String,
@@ -50,13 +50,13 @@ struct Secret {
 
 /// A time in relative and absolute form.
 struct Moment {
-    away: When,
-    exact: When,
+    away: HtmlTime,
+    exact: HtmlTime,
 }
 
 struct Run {
     rid: String,
-    started: When,
+    started: HtmlTime,
     overrun: bool,
 }
 
@@ -68,9 +68,9 @@ struct HeartbeatPage {
     id: String,
     name: String,
     status: &'static str,
-    since: When,
-    duration: When,
-    why: Option<Why>,
+    since: HtmlTime,
+    duration: HtmlTime,
+    why: Option<StatusReason>,
     /// The open incident.
     incident: Option<String>,
     schedule: String,
@@ -80,7 +80,7 @@ struct HeartbeatPage {
     /// When a missing ping opens an incident, if that is later than the due time.
     deadline: Option<Moment>,
     last_ping: Option<(String, Moment)>,
-    last_success: Option<When>,
+    last_success: Option<HtmlTime>,
     last_run: Option<String>,
     max_run: Option<String>,
     post_only: bool,
@@ -96,7 +96,7 @@ struct HeartbeatPage {
     /// The ping URL, or the error from decrypting it. `None` for viewers.
     secret: Option<Result<Secret, OpenError>>,
     /// When the previous ping URL expires.
-    former_until: Option<When>,
+    former_until: Option<HtmlTime>,
     /// The number of pings ever received.
     total: u64,
     drawn: Bars,
@@ -116,31 +116,31 @@ impl HeartbeatPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(reference): Path<String>,
-    Query(query): Query<Asked>,
+    Query(query): Query<PageQuery>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeat");
     let heartbeat = ctx.heartbeat(&reference)?;
     let listed = match query.pings.as_str() {
         "all" => PINGS_KEPT,
-        _ => LISTED,
+        _ => PINGS_SHOWN,
     };
     let now = ctx.now();
     let secret = Editor::try_from(&ctx).ok().map(|editor| {
         let url = api::ping::current_url(&editor, &heartbeat);
         url.map(|url| Secret::of(url, &heartbeat))
     });
-    let data = Read::of(&ctx, &heartbeat, listed).await?;
+    let data = PageData::of(&ctx, &heartbeat, listed).await?;
     let page = HeartbeatPage {
         silences: Silences::active(&ctx, Some((&*heartbeat).into())),
         dependencies: Dependencies::of(&ctx, heartbeat.id),
-        ..shown(frame, &heartbeat, secret, data, now)
+        ..build_page(frame, &heartbeat, secret, data, now)
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
 }
 
-struct Read {
+struct PageData {
     view: View,
     pings: Vec<Ping>,
     /// The bodies of the listed pings, in the same order.
@@ -149,7 +149,7 @@ struct Read {
     uptime: Vec<Figure>,
 }
 
-impl Read {
+impl PageData {
     async fn of(ctx: &Viewer, heartbeat: &Heartbeat, listed: usize) -> api::Result<Self> {
         let id = heartbeat.id;
         let mut views = ctx.heartbeat_views(Some(vec![id])).await?;
@@ -169,7 +169,7 @@ impl Read {
             });
         }
         let incidents = ctx
-            .incidents_behind(Some(id), None, false, INCIDENTS)
+            .incidents_behind(Some(id), None, false, INCIDENTS_SHOWN)
             .await?;
         // This takes the directory's lock too.
         let uptime = uptime::figures(ctx.uptime_lately(&[id]).get(&id));
@@ -188,11 +188,11 @@ impl Read {
     }
 }
 
-fn shown(
+fn build_page(
     frame: Frame,
     heartbeat: &Heartbeat,
     secret: Option<Result<Secret, OpenError>>,
-    data: Read,
+    data: PageData,
     now: Time,
 ) -> HeartbeatPage {
     let spec = &heartbeat.spec;
@@ -211,12 +211,12 @@ fn shown(
         id: heartbeat.id.to_string(),
         name: spec.name.to_string(),
         status: view.status.as_str(),
-        since: When::at(view.since),
-        duration: When::ongoing(view.since),
+        since: HtmlTime::at(view.since),
+        duration: HtmlTime::ongoing(view.since),
         // Runs in progress are shown separately.
-        why: Why::of(view).filter(|_| !is_running),
+        why: StatusReason::of(view).filter(|_| !is_running),
         incident: view.incident.map(|id| id.to_string()),
-        schedule: schedule::words(&spec.schedule),
+        schedule: schedule::describe(&spec.schedule),
         expression: schedule::expression(&spec.schedule).map(str::to_owned),
         grace: schedule::grace(spec.grace),
         due: view.due.map(Moment::until),
@@ -227,8 +227,8 @@ fn shown(
         last_ping: view
             .last_ping
             .map(|ping| (ping.signal.to_string(), Moment::ago(ping.at))),
-        last_success: view.last_success.map(When::ago),
-        last_run: view.last_run.map(ran),
+        last_success: view.last_success.map(HtmlTime::ago),
+        last_run: view.last_run.map(format_run_time),
         max_run: spec.max_run.map(duration::format),
         post_only: spec.post_only,
         severity: spec.severity.as_str(),
@@ -240,9 +240,9 @@ fn shown(
         more_runs: view.runs.len().saturating_sub(RUNS_MAX),
         never_finished: view.never_finished,
         secret,
-        former_until: former_until.map(When::at),
+        former_until: former_until.map(HtmlTime::at),
         total: view.pings,
-        drawn: pings::drawn(&data.pings, &marks, &view.runs),
+        drawn: pings::bar_chart(&data.pings, &marks, &view.runs),
         kept: data.pings.len(),
         pings: rows.collect(),
         incidents: data.incidents,
@@ -252,14 +252,14 @@ fn shown(
 impl Moment {
     const fn until(at: Time) -> Self {
         Self {
-            away: When::until(at),
-            exact: When::at(at),
+            away: HtmlTime::until(at),
+            exact: HtmlTime::at(at),
         }
     }
 
     const fn ago(at: Time) -> Self {
         Self {
-            away: When::ago(at),
+            away: HtmlTime::ago(at),
             ..Self::until(at)
         }
     }
@@ -269,7 +269,7 @@ impl Run {
     fn of(run: &OpenRun) -> Self {
         Self {
             rid: run.rid.as_deref().unwrap_or_default().to_owned(),
-            started: When::ago(run.started),
+            started: HtmlTime::ago(run.started),
             overrun: run.overrun,
         }
     }

@@ -10,21 +10,21 @@ use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::plural::counted;
 
-use super::format::When;
-use super::list::{Around, Candidate, Filter, Listed, Selected, listed, so_many};
+use super::format::HtmlTime;
+use super::list::{Candidate, Filter, ListConfig, ListControls, Selected, count_phrase, listed};
 use super::params::Params;
 use super::silences::Silences;
-use super::{Frame, PageResult, Pages, Wanted, schedule, uptime};
+use super::{Frame, PageResult, Pages, RenderMode, schedule, uptime};
 use crate::api::{Resources, UptimeLately, Viewer};
 
-const WORDS: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
-static LISTED: Listed = Listed {
+const STATUSES: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
+static LIST: ListConfig = ListConfig {
     path: "/heartbeats",
-    words: &WORDS,
+    statuses: &STATUSES,
 };
 
 /// How many heartbeats there are of each status, in the order of [`HeartbeatStatus::ALL`].
-pub(super) type Counts = [usize; WORDS.len()];
+pub(super) type Counts = [usize; STATUSES.len()];
 
 pub(super) fn counts(statuses: &HashMap<MonitorId, StatusSummary>) -> Counts {
     let mut counts = Counts::default();
@@ -35,7 +35,7 @@ pub(super) fn counts(statuses: &HashMap<MonitorId, StatusSummary>) -> Counts {
 }
 
 /// The number of heartbeats that are down or late.
-pub(super) const fn wrong(counts: &Counts) -> usize {
+pub(super) const fn down_or_late(counts: &Counts) -> usize {
     counts[0] + counts[1]
 }
 
@@ -51,9 +51,9 @@ pub(super) struct Summary {
 /// `None` if there are no heartbeats.
 pub(super) fn summary(counts: &Counts) -> Option<Summary> {
     let worst = counts.iter().position(|count| *count > 0)?;
-    let parts = [3, 0, 1, 2, 4].map(|place| (WORDS[place], counts[place]));
+    let parts = [3, 0, 1, 2, 4].map(|place| (STATUSES[place], counts[place]));
     Some(Summary {
-        status: WORDS[worst],
+        status: STATUSES[worst],
         total: counted(counts.iter().sum::<usize>(), "heartbeat"),
         parts: parts.into_iter().filter(|(_, count)| *count > 0).collect(),
     })
@@ -71,18 +71,18 @@ fn rank(status: HeartbeatStatus) -> usize {
 
 /// The reason for a status. The time is separate and relative, so that it stays accurate while the
 /// page is open.
-pub(super) struct Why {
+pub(super) struct StatusReason {
     pub(super) text: String,
-    pub(super) at: Option<When>,
+    pub(super) at: Option<HtmlTime>,
 }
 
-impl Why {
+impl StatusReason {
     /// `None` if there is no reason to show.
     pub(super) fn of(view: &View) -> Option<Self> {
         let (text, at) = match (view.status, view.deadline, view.runs.last()) {
             (HeartbeatStatus::Late, Some(alarm), _) => (
                 "ping overdue; incident opens".to_owned(),
-                Some(When::until(alarm)),
+                Some(HtmlTime::until(alarm)),
             ),
             (HeartbeatStatus::New, Some(alarm), _) => {
                 let silence = match view.last_ping {
@@ -91,11 +91,11 @@ impl Why {
                 };
                 (
                     format!("{silence}; incident opens"),
-                    Some(When::until(alarm)),
+                    Some(HtmlTime::until(alarm)),
                 )
             }
             (HeartbeatStatus::Up, _, Some(run)) if view.unobserved.is_none() => {
-                ("run started".to_owned(), Some(When::ago(run.started)))
+                ("run started".to_owned(), Some(HtmlTime::ago(run.started)))
             }
             _ => (view.reason.clone(), None),
         };
@@ -108,11 +108,11 @@ struct Row {
     name: String,
     schedule: String,
     status: &'static str,
-    since: When,
-    why: Option<Why>,
-    last_ping: Option<When>,
-    due: Option<When>,
-    uptime: uptime::Listed,
+    since: HtmlTime,
+    why: Option<StatusReason>,
+    last_ping: Option<HtmlTime>,
+    due: Option<HtmlTime>,
+    uptime: uptime::UptimeCell,
 }
 
 #[derive(Template)]
@@ -121,23 +121,23 @@ struct HeartbeatsPage {
     frame: Frame,
     silences: Silences,
     verdict: (&'static str, String),
-    around: Around,
+    around: ListControls,
     rows: Vec<Row>,
 }
 
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeats");
-    let filter = Filter::of(&LISTED, &params);
+    let filter = Filter::of(&LIST, &params);
     let selected = select(&ctx.resources(), &ctx.heartbeat_statuses().read(), &filter);
     let ids = selected.ids.clone();
     let views = ctx.heartbeat_views(Some(ids)).await?;
     let uptimes = ctx.uptime_lately(&selected.ids);
-    let around = Around::new(&filter, &selected);
+    let around = ListControls::new(&filter, &selected);
     let page = HeartbeatsPage {
         silences: Silences::active(&ctx, None),
         verdict: verdict(
@@ -149,7 +149,7 @@ pub(super) async fn page(
         rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
         frame,
     };
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 fn select(
@@ -164,14 +164,14 @@ fn select(
             id: heartbeat.id,
             rank,
             since: (rank < 3).then_some(summary.since),
-            wanted: filter.wants(|| texts(heartbeat)),
+            is_match: filter.matches_search(|| search_texts(heartbeat)),
         })
     };
     Selected::of(filter, directory.heartbeats().filter_map(candidate))
 }
 
 /// The strings that a search matches against.
-fn texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
+fn search_texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
     let spec = &heartbeat.spec;
     let labels = spec
         .labels
@@ -183,7 +183,7 @@ fn texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
 /// The overall status and the page's headline.
 pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
-    let of = |count: usize| so_many(count, total, what);
+    let of = |count: usize| count_phrase(count, total, what);
     let [down, late, new, up, _] = counts else {
         return ("unknown", String::new());
     };
@@ -216,13 +216,13 @@ fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Ro
     Row {
         id: heartbeat.id.to_string(),
         name: heartbeat.spec.name.to_string(),
-        schedule: schedule::words(&heartbeat.spec.schedule),
+        schedule: schedule::describe(&heartbeat.spec.schedule),
         status: view.status.as_str(),
-        since: When::ongoing(view.since),
-        why: Why::of(view),
-        last_ping: view.last_ping.map(|ping| When::ago(ping.at)),
-        due: view.due.map(When::until),
-        uptime: uptime::Listed::of(uptimes),
+        since: HtmlTime::ongoing(view.since),
+        why: StatusReason::of(view),
+        last_ping: view.last_ping.map(|ping| HtmlTime::ago(ping.at)),
+        due: view.due.map(HtmlTime::until),
+        uptime: uptime::UptimeCell::of(uptimes),
     }
 }
 
@@ -236,15 +236,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words_are_those_of_the_statuses_the_worst_first() {
+    fn status_names_are_ordered_worst_first() {
         for (place, status) in HeartbeatStatus::ALL.into_iter().enumerate() {
-            assert_eq!(WORDS[place], status.as_str());
+            assert_eq!(STATUSES[place], status.as_str());
             assert_eq!(rank(status), place);
         }
     }
 
     #[test]
-    fn the_worst_is_said_first() {
+    fn the_headline_reports_the_worst_status() {
         let said = |counts: Counts| verdict(&counts, counts.iter().sum(), "heartbeat").1;
         assert_eq!(said([1, 2, 0, 9, 0]), "1 of 12 heartbeats is down");
         assert_eq!(said([0, 2, 0, 0, 0]), "All heartbeats are late");
@@ -259,11 +259,11 @@ mod tests {
     }
 
     #[test]
-    fn the_overview_says_how_all_heartbeats_stand() {
+    fn the_summary_counts_heartbeats_by_status() {
         let one = summary(&[1, 0, 0, 11, 0]).unwrap();
         assert_eq!((one.status, one.total.as_str()), ("down", "12 heartbeats"));
         assert_eq!(one.parts, [("up", 11), ("down", 1)]);
         assert!(summary(&[0; 5]).is_none());
-        assert_eq!(wrong(&[1, 2, 3, 4, 5]), 3);
+        assert_eq!(down_or_late(&[1, 2, 3, 4, 5]), 3);
     }
 }

@@ -20,11 +20,11 @@ use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
 use super::dependencies::RelatedOutages;
-use super::format::{When, lasting, vote};
+use super::format::{HtmlTime, format_duration, vote};
 use super::incidents::{span, what};
 use super::{
-    Frame, PageResult, Pages, Wanted, heartbeats, monitor, refused, schedule, see_other, unknown,
-    unprocessable,
+    Frame, PageResult, Pages, RenderMode, error_page, heartbeats, monitor, schedule, see_other,
+    unknown, unprocessable,
 };
 use crate::api::{self, ApiError, Editor, Resources, Viewer};
 
@@ -33,30 +33,30 @@ mod comparison;
 /// The maximum number of delivery attempts searched per channel.
 const ATTEMPTS_MAX: usize = 500;
 
-struct Step {
+struct TimelineEntry {
     seq: u32,
     kind: &'static str,
     class: &'static str,
-    at: When,
+    at: HtmlTime,
     by: String,
     note: String,
-    evidence: Option<IncidentPageInput>,
+    evidence: Option<EvidenceView>,
 }
 
 /// The evidence for a transition.
-struct IncidentPageInput {
+struct EvidenceView {
     rule: String,
     otherwise: String,
     votes: Vec<VoteRow>,
-    heartbeat: Option<HeartbeatGround>,
+    heartbeat: Option<HeartbeatEvidenceView>,
 }
 
 /// The evidence for a transition of a heartbeat incident.
-struct HeartbeatGround {
+struct HeartbeatEvidenceView {
     schedule: String,
     grace: Option<String>,
-    last_ping: Option<When>,
-    due: Option<When>,
+    last_ping: Option<HtmlTime>,
+    due: Option<HtmlTime>,
     late: Option<String>,
 }
 
@@ -70,7 +70,7 @@ struct VoteRow {
 struct Delivery {
     channel: String,
     event: String,
-    at: Option<When>,
+    at: Option<HtmlTime>,
     attempt: u32,
     result: &'static str,
     detail: String,
@@ -93,27 +93,27 @@ struct IncidentPage {
     is_open: bool,
     reason: String,
     regions: String,
-    started: When,
-    ended: Option<When>,
+    started: HtmlTime,
+    ended: Option<HtmlTime>,
     lasted: String,
     up_for: Option<String>,
     up_in_between: Option<String>,
     resolution: &'static str,
     taken_by: String,
     /// The silences that hold the incident's notifications, and when each ends.
-    silences: Vec<(String, When)>,
+    silences: Vec<(String, HtmlTime)>,
     affected: Vec<String>,
     annotations: Annotations,
     outages: RelatedOutages,
     comparison: Option<ComparisonTable>,
-    steps: Vec<Step>,
+    steps: Vec<TimelineEntry>,
     deliveries: Vec<Delivery>,
 }
 
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(id): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
@@ -121,7 +121,7 @@ pub(super) async fn page(
     let deliveries = deliveries(&ctx, &incident).await?;
     let outages = RelatedOutages::of(&ctx, &incident).await?;
     let now = ctx.now();
-    let page = shown(
+    let page = build_page(
         frame,
         &incident,
         deliveries,
@@ -130,10 +130,10 @@ pub(super) async fn page(
         &ctx.routing(),
         now,
     );
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
-fn shown(
+fn build_page(
     frame: Frame,
     incident: &Incident,
     deliveries: Vec<Delivery>,
@@ -158,7 +158,7 @@ fn shown(
         frame,
         id: incident.id.to_string(),
         what: what(incident),
-        of_heartbeat: is_of_heartbeat(incident),
+        of_heartbeat: is_heartbeat_incident(incident),
         monitor,
         target,
         status: incident.status.as_str(),
@@ -167,11 +167,13 @@ fn shown(
         is_open: incident.is_open(),
         reason: incident.current_reason().to_string(),
         regions: regions.collect::<Vec<_>>().join(", "),
-        started: When::at(incident.started_at),
-        ended: incident.ended_at.map(When::at),
+        started: HtmlTime::at(incident.started_at),
+        ended: incident.ended_at.map(HtmlTime::at),
         lasted: span(incident, now),
-        up_for: incident.up_since().map(|since| lasting(now.since(since))),
-        up_in_between: incident.up_duration().map(lasting),
+        up_for: incident
+            .up_since()
+            .map(|since| format_duration(now.since(since))),
+        up_in_between: incident.up_duration().map(format_duration),
         resolution: incident.resolution.map_or("", |why| why.as_str()),
         silences: silences(incident, routing, now),
         taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
@@ -198,20 +200,23 @@ pub(super) fn subject_path(id: MonitorId, directory: &Resources) -> Option<Strin
 }
 
 /// The incident's transitions, newest first.
-fn steps(incident: &Incident, directory: &Resources) -> Vec<Step> {
-    let step = |transition: &Transition| Step {
+fn steps(incident: &Incident, directory: &Resources) -> Vec<TimelineEntry> {
+    let step = |transition: &Transition| TimelineEntry {
         seq: transition.seq,
         kind: transition.kind.as_str(),
         class: class(transition.kind),
-        at: When::at(transition.at),
+        at: HtmlTime::at(transition.at),
         by: transition.by.clone().unwrap_or_default(),
         note: transition.note.clone(),
-        evidence: transition.evidence.as_ref().map(|e| input(e, directory)),
+        evidence: transition
+            .evidence
+            .as_ref()
+            .map(|e| evidence_view(e, directory)),
     };
     incident.transitions.iter().rev().map(step).collect()
 }
 
-fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, When)> {
+fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, HtmlTime)> {
     let shown = |Silenced { silence, until }| {
         let channels = silence
             .channels
@@ -220,7 +225,7 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, W
         let channels: String = channels
             .map(|channel| format!(", to {}", channel.name))
             .collect();
-        (format!("{silence}{channels}"), When::at(until))
+        (format!("{silence}{channels}"), HtmlTime::at(until))
     };
     let case = Case::of(incident);
     matching::silences(&case, routing, now)
@@ -229,7 +234,7 @@ fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, W
         .collect()
 }
 
-fn is_of_heartbeat(incident: &Incident) -> bool {
+fn is_heartbeat_incident(incident: &Incident) -> bool {
     match &incident.subject {
         Subject::Monitor(facts) => facts.kind == "heartbeat",
         Subject::System(_) => false,
@@ -245,25 +250,31 @@ const fn class(kind: TransitionKind) -> &'static str {
     }
 }
 
-fn input(evidence: &Evidence, directory: &Resources) -> IncidentPageInput {
+fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
     let row = |region: &RegionEvidence| VoteRow {
         vote: vote(region.standing),
         name: directory.display_name(&region.region),
         confirmed: region.confirmed,
         said: said(region, directory),
     };
-    IncidentPageInput {
+    EvidenceView {
         rule: evidence.rule.clone(),
         otherwise: evidence.otherwise.clone(),
         votes: evidence.regions.iter().map(row).collect(),
-        heartbeat: evidence.heartbeat.as_ref().map(|facts| HeartbeatGround {
-            schedule: schedule::words(&facts.schedule),
-            grace: (!facts.grace.is_zero()).then(|| schedule::grace(facts.grace)),
-            last_ping: facts.last_ping_at.map(When::at),
-            due: facts.due_at.map(When::at),
-            // Less than a second is only processing delay.
-            late: facts.late.filter(|late| late.as_secs() > 0).map(lasting),
-        }),
+        heartbeat: evidence
+            .heartbeat
+            .as_ref()
+            .map(|facts| HeartbeatEvidenceView {
+                schedule: schedule::describe(&facts.schedule),
+                grace: (!facts.grace.is_zero()).then(|| schedule::grace(facts.grace)),
+                last_ping: facts.last_ping_at.map(HtmlTime::at),
+                due: facts.due_at.map(HtmlTime::at),
+                // Less than a second is only processing delay.
+                late: facts
+                    .late
+                    .filter(|late| late.as_secs() > 0)
+                    .map(format_duration),
+            }),
     }
 }
 
@@ -285,7 +296,7 @@ fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
             true => format!("{}: ", agent_name(agent.agent, directory)),
             false => String::new(),
         };
-        format!("{prefix}{result} · {} old{run}", lasting(agent.age))
+        format!("{prefix}{result} · {} old{run}", format_duration(agent.age))
     };
     let because = (!region.because.is_empty()).then(|| region.because.clone());
     let lines = because.into_iter().chain(region.agents.iter().map(line));
@@ -325,7 +336,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     let tried = found.iter().map(|d| Delivery {
         channel: name(&d.channel),
         event: d.event.clone(),
-        at: Some(When::at(d.at)),
+        at: Some(HtmlTime::at(d.at)),
         attempt: d.attempt,
         result: d.result.as_str(),
         detail: d.detail.clone(),
@@ -335,7 +346,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
 
 /// The fields of the page's action forms.
 #[derive(Deserialize)]
-pub(super) struct OperatorAction {
+pub(super) struct ActionForm {
     #[serde(default)]
     note: String,
     #[serde(default)]
@@ -346,7 +357,7 @@ pub(super) struct OperatorAction {
 pub(super) async fn act(
     ctx: Editor,
     Path((id, action)): Path<(String, String)>,
-    Form(form): Form<OperatorAction>,
+    Form(form): Form<ActionForm>,
 ) -> PageResult {
     let note = form.note.trim().to_owned();
     let is_empty = note.is_empty();
@@ -376,7 +387,7 @@ pub(super) async fn act(
         // The API's hint refers to a command-line flag.
         Err(ApiError::Rejected { message, hint }) if !hint.is_empty() => {
             let hint = "Acknowledge the incident, or go back and select \"Resolve even if it is still down\".";
-            refused(StatusCode::CONFLICT, "Request failed", &message, hint)
+            error_page(StatusCode::CONFLICT, "Request failed", &message, hint)
         }
         Err(error) => return Err(error.into()),
     })

@@ -14,10 +14,10 @@ use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
 use super::filter_form::{FilterErrors, suggested_names};
-use super::format::{When, lasting};
+use super::format::{HtmlTime, format_duration};
 use super::params::Params;
-use super::uptime::SPANS as PERIOD_NAMES;
-use super::{Frame, PageResult, Pages, Wanted};
+use super::uptime::PERIOD_LABELS as PERIOD_NAMES;
+use super::{Frame, PageResult, Pages, RenderMode};
 use crate::api::{self, ApiError, IncidentPlace, Resources, Viewer};
 
 mod view;
@@ -35,7 +35,7 @@ pub(super) struct IncidentRow {
     pub(super) scope: &'static str,
     pub(super) severity: &'static str,
     pub(super) why: String,
-    pub(super) started: When,
+    pub(super) started: HtmlTime,
     pub(super) lasted: Option<String>,
 }
 
@@ -58,8 +58,8 @@ impl IncidentRow {
             scope: incident.scope.as_str(),
             severity: incident.severity.as_str(),
             why,
-            started: When::at(incident.started_at),
-            lasted: incident.duration().map(lasting),
+            started: HtmlTime::at(incident.started_at),
+            lasted: incident.duration().map(format_duration),
         }
     }
 
@@ -115,7 +115,7 @@ struct IncidentsPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
@@ -179,7 +179,7 @@ pub(super) async fn page(
             view,
         }
     };
-    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok(render_mode.versioned(response, version.as_deref()))
 }
 
@@ -235,5 +235,5 @@ fn open_first<'a>(
 /// The incident's duration, up to `now` if it is open.
 pub(super) fn span(incident: &Incident, now: Time) -> String {
     let end = incident.ended_at.unwrap_or(now);
-    lasting(end.since(incident.started_at))
+    format_duration(end.since(incident.started_at))
 }

@@ -20,9 +20,9 @@ pub(super) const LONG_PAGE: usize = 100;
 const TEXT_MAX: usize = 200;
 
 /// A list's path and the statuses that it can be filtered by, worst first.
-pub(super) struct Listed {
+pub(super) struct ListConfig {
     pub(super) path: &'static str,
-    pub(super) words: &'static [&'static str],
+    pub(super) statuses: &'static [&'static str],
 }
 
 /// The position in a list that the API layer pages with tokens.
@@ -54,7 +54,7 @@ impl Cursor {
 
 /// The search text, status and page of a list.
 pub(super) struct Filter {
-    pub(super) listed: &'static Listed,
+    pub(super) listed: &'static ListConfig,
     pub(super) text: String,
     /// An index into the list's statuses.
     pub(super) status: Option<usize>,
@@ -64,8 +64,8 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn of(listed: &'static Listed, params: &Params) -> Self {
-        let mut words = listed.words.iter();
+    pub(super) fn of(listed: &'static ListConfig, params: &Params) -> Self {
+        let mut words = listed.statuses.iter();
         Self {
             listed,
             text: params.one("q").chars().take(TEXT_MAX).collect(),
@@ -76,7 +76,10 @@ impl Filter {
     }
 
     /// Whether any of `texts` matches the search. They are computed only if there is search text.
-    pub(super) fn wants<I: Iterator<Item = String>>(&self, texts: impl FnOnce() -> I) -> bool {
+    pub(super) fn matches_search<I: Iterator<Item = String>>(
+        &self,
+        texts: impl FnOnce() -> I,
+    ) -> bool {
         self.text.is_empty() || texts().any(|text| contains(&text, &self.text))
     }
 
@@ -91,7 +94,7 @@ impl Filter {
         if !self.text.is_empty() {
             query.append_pair("q", &self.text);
         }
-        if let Some(word) = status.and_then(|index| self.listed.words.get(index)) {
+        if let Some(word) = status.and_then(|index| self.listed.statuses.get(index)) {
             query.append_pair("status", word);
         }
         query.extend_pairs(&self.other);
@@ -123,7 +126,7 @@ pub(super) struct Candidate {
     /// Within a status, the latest change sorts first. `None` sorts by name.
     pub(super) since: Option<Time>,
     /// Whether the item matches the search text.
-    pub(super) wanted: bool,
+    pub(super) is_match: bool,
 }
 
 /// The part of a sorted list that one page shows.
@@ -206,12 +209,12 @@ pub(super) struct Selected {
 impl Selected {
     /// Selects the page's items, sorted by worst status, then latest change, then input order.
     pub(super) fn of(filter: &Filter, all: impl Iterator<Item = Candidate>) -> Self {
-        let mut counts = vec![0; filter.listed.words.len()];
+        let mut counts = vec![0; filter.listed.statuses.len()];
         let mut exist = 0;
         let mut found = Vec::new();
         for (index, one) in all.enumerate() {
             exist += 1;
-            if !one.wanted {
+            if !one.is_match {
                 continue;
             }
             counts[one.rank] += 1;
@@ -240,7 +243,7 @@ pub(super) struct Chip {
 }
 
 /// The search box, status filters and pager of a list.
-pub(super) struct Around {
+pub(super) struct ListControls {
     pub(super) path: &'static str,
     pub(super) text: String,
     pub(super) status: &'static str,
@@ -250,9 +253,9 @@ pub(super) struct Around {
     pub(super) pager: Pager,
 }
 
-impl Around {
+impl ListControls {
     pub(super) fn new(filter: &Filter, selected: &Selected) -> Self {
-        let words = filter.listed.words;
+        let words = filter.listed.statuses;
         let chip = |(index, word): (usize, &&'static str)| Chip {
             word,
             count: selected.counts[index],
@@ -281,7 +284,7 @@ impl Around {
 }
 
 /// The noun for a heading, prefixed with "matching" during a search.
-pub(super) fn listed(noun: &str, controls: &Around) -> String {
+pub(super) fn listed(noun: &str, controls: &ListControls) -> String {
     match controls.text.as_str() {
         "" => noun.to_owned(),
         _ => format!("matching {noun}"),
@@ -289,7 +292,7 @@ pub(super) fn listed(noun: &str, controls: &Around) -> String {
 }
 
 /// `The monitor is`, `All monitors are`, `1 of 3 monitors is`.
-pub(super) fn so_many(count: usize, total: usize, noun: &str) -> String {
+pub(super) fn count_phrase(count: usize, total: usize, noun: &str) -> String {
     match total {
         1 => format!("The {noun} is"),
         _ if count == total => format!("All {noun}s are"),
@@ -302,9 +305,9 @@ pub(super) fn so_many(count: usize, total: usize, noun: &str) -> String {
 mod tests {
     use super::*;
 
-    const LISTED: Listed = Listed {
+    const LISTED: ListConfig = ListConfig {
         path: "/",
-        words: &["down", "up"],
+        statuses: &["down", "up"],
     };
 
     fn asked(q: &str, status: &str, page: &str) -> Filter {
@@ -313,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_found_whatever_its_case() {
+    fn search_ignores_case() {
         assert!(contains("API-Gateway", "gate"));
         assert!(contains("api", ""));
         assert!(!contains("api", "apis"));
@@ -322,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_keeps_what_it_does_not_change() {
+    fn filter_links_keep_the_other_parameters() {
         let filter = asked("+a%26b+", "down", "3");
         assert_eq!(
             filter.path(filter.status, 4),
@@ -347,14 +350,14 @@ mod tests {
     }
 
     #[test]
-    fn a_page_has_the_worst_and_of_those_what_changed_last() {
+    fn rows_sort_by_worst_status_then_latest_change() {
         let id = |n: usize| MonitorId::from_bytes([u8::try_from(n).unwrap(); 16]);
         let candidates = || {
             (0..120).map(|n| Candidate {
                 id: id(n),
                 rank: usize::from(n % 60 != 7),
                 since: (n % 60 == 7).then(|| Time::from_millis(i64::try_from(n).unwrap())),
-                wanted: true,
+                is_match: true,
             })
         };
         let first = Selected::of(&asked("", "", ""), candidates());

@@ -19,18 +19,18 @@ use vigilmon_common::decide::Status;
 use vigilmon_common::project::Project;
 
 use super::guard::{select, user};
-use super::{Pages, failed, heartbeats};
+use super::{Pages, heartbeats, plain_error};
 use crate::api::{StreamPermit, Viewer};
 use crate::http::UNBUFFERED;
 
 /// The maximum number of concurrent streams. Further pages must be reloaded manually.
 pub(super) const STREAMS_MAX: usize = 256;
 /// Changes within this time produce one event.
-const QUIET: Duration = Duration::from_millis(150);
+const DEBOUNCE: Duration = Duration::from_millis(150);
 /// The minimum time between events on a stream.
-const EVERY: Duration = Duration::from_millis(500);
+const MIN_EVENT_INTERVAL: Duration = Duration::from_millis(500);
 /// How often an idle stream checks that its session is still valid.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The change marker that the page was rendered with.
 #[derive(Deserialize)]
@@ -42,7 +42,7 @@ pub(super) struct Since {
 /// The current change marker.
 pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
     let number = *ctx.changes().borrow();
-    format!("{}-{number}", pages.boot)
+    format!("{}-{number}", pages.boot_id)
 }
 
 /// Takes one pass over the status cache, and queries neither owners nor stores.
@@ -63,7 +63,7 @@ pub(super) fn count_headers(
     let header = |name, count: usize| (HeaderName::from_static(name), HeaderValue::from(count));
     [
         header("x-vigilmon-down", down),
-        header("x-vigilmon-heartbeats", heartbeats::wrong(counts)),
+        header("x-vigilmon-heartbeats", heartbeats::down_or_late(counts)),
     ]
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn counts(ctx: Viewer) -> Response {
     count_headers(monitors_down(&ctx), &counts).into_response()
 }
 
-struct Listening {
+struct StreamState {
     pages: Pages,
     headers: HeaderMap,
     project: Arc<Project>,
@@ -81,13 +81,13 @@ struct Listening {
     /// The latest marker that the page has.
     known: String,
     /// Whether an event was just sent.
-    told: bool,
+    just_sent: bool,
     ended: bool,
-    _place: OwnedSemaphorePermit,
+    _global_permit: OwnedSemaphorePermit,
     _permit: StreamPermit,
 }
 
-impl Listening {
+impl StreamState {
     /// The user's current context. `None` once the session or the access to the project has ended.
     fn viewer(&self) -> Option<Viewer> {
         let user = user(&self.pages, &self.headers)?;
@@ -106,22 +106,22 @@ pub(super) async fn stream(
 ) -> Response {
     let Ok(global_permit) = pages.streams.clone().try_acquire_owned() else {
         let text = "too many live connections; reload this page to see updates";
-        return failed(StatusCode::SERVICE_UNAVAILABLE, text);
+        return plain_error(StatusCode::SERVICE_UNAVAILABLE, text);
     };
     let permit = match ctx.open_stream() {
         Ok(permit) => permit,
-        Err(error) => return failed(StatusCode::TOO_MANY_REQUESTS, &error.to_string()),
+        Err(error) => return plain_error(StatusCode::TOO_MANY_REQUESTS, &error.to_string()),
     };
     let last_event_id = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    let state = Listening {
+    let state = StreamState {
         known: last_event_id.map_or(since.since, str::to_owned),
         project: ctx.project_settings(),
         changes: ctx.changes(),
         pages,
         headers,
-        told: false,
+        just_sent: false,
         ended: false,
-        _place: global_permit,
+        _global_permit: global_permit,
         _permit: permit,
     };
     let events = futures_util::stream::unfold(state, next);
@@ -129,14 +129,14 @@ pub(super) async fn stream(
     (UNBUFFERED, events).into_response()
 }
 
-async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listening)> {
+async fn next(mut page: StreamState) -> Option<(Result<Event, Infallible>, StreamState)> {
     if page.ended {
         return None;
     }
     let stop = page.pages.gateway.stop();
     stop.run_until_cancelled_owned(async move {
-        if std::mem::take(&mut page.told) {
-            tokio::time::sleep(EVERY).await;
+        if std::mem::take(&mut page.just_sent) {
+            tokio::time::sleep(MIN_EVENT_INTERVAL).await;
         }
         loop {
             page.changes.mark_unchanged();
@@ -148,14 +148,14 @@ async fn next(mut page: Listening) -> Option<(Result<Event, Infallible>, Listeni
             let current = mark(&page.pages, &ctx);
             if current != page.known {
                 page.known.clone_from(&current);
-                page.told = true;
+                page.just_sent = true;
                 let event = Event::default().event("changed").id(&current).data(current);
                 return (Ok(event), page);
             }
             // The channel closes when the engine stops. The cancellation token then ends the
             // stream.
-            let _ = tokio::time::timeout(LOOK_EVERY, page.changes.changed()).await;
-            tokio::time::sleep(QUIET).await;
+            let _ = tokio::time::timeout(SESSION_CHECK_INTERVAL, page.changes.changed()).await;
+            tokio::time::sleep(DEBOUNCE).await;
         }
     })
     .await

@@ -111,7 +111,7 @@ pub(super) struct Pages {
     /// The cache of response time charts.
     charts: response_times::Charts,
     /// A random ID that changes with each restart.
-    boot: Arc<str>,
+    boot_id: Arc<str>,
 }
 
 impl Pages {
@@ -140,7 +140,7 @@ pub(super) fn router(
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),
         join_tokens: agents::JoinTokens::default(),
-        boot: format!("{:x}", random::number()).into(),
+        boot_id: format!("{:x}", random::number()).into(),
     };
     let same_origin = middleware::from_fn_with_state(pages.clone(), guard::same_origin);
     // Fallbacks change nothing, so they are added after the guard.
@@ -155,7 +155,7 @@ pub(super) fn router(
         .route("/projects/", get(switcher::redirect))
         .route("/sign-in", get(sign_in::page).post(sign_in::submit))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
-        .route("/sign-out", post(sign_in::out))
+        .route("/sign-out", post(sign_in::sign_out))
         .merge(account::routes())
         .route("/account/oidc", get(oidc::start))
         .route("/account/oidc/callback", get(oidc::callback))
@@ -173,7 +173,7 @@ pub(super) fn router(
 /// Renders error pages, prefixes redirects with the base path, and adds security and cache headers.
 async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
-    if let Some(details) = response.extensions_mut().remove::<Refusal>() {
+    if let Some(details) = response.extensions_mut().remove::<ErrorDetails>() {
         let (head, body) = details.page(response.status(), &pages.base).into_parts();
         *response.body_mut() = body;
         response.headers_mut().remove(CONTENT_LENGTH);
@@ -285,17 +285,17 @@ impl Frame {
 
     /// Heartbeats that are down or late.
     fn wrong(&self) -> usize {
-        heartbeats::wrong(&self.heartbeats)
+        heartbeats::down_or_late(&self.heartbeats)
     }
 }
 
 /// Whether to render the whole page, or only its main part if that has changed.
-struct Wanted {
+struct RenderMode {
     part: bool,
     known: Option<String>,
 }
 
-impl<S: Sync> FromRequestParts<S> for Wanted {
+impl<S: Sync> FromRequestParts<S> for RenderMode {
     type Rejection = std::convert::Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
@@ -307,9 +307,9 @@ impl<S: Sync> FromRequestParts<S> for Wanted {
     }
 }
 
-impl Wanted {
+impl RenderMode {
     /// Responds with the page or its main part.
-    fn answer(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
+    fn respond(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
         let counts = live::count_headers(frame.down, &frame.heartbeats);
         (counts, self.rendered(page, main)).into_response()
     }
@@ -338,7 +338,7 @@ impl Wanted {
             page.render()
         };
         let Ok(text) = rendered else {
-            return failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
+            return plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
         };
         if !self.part {
             return Html(text).into_response();
@@ -357,7 +357,7 @@ impl Wanted {
 
 #[derive(Template)]
 #[template(path = "pages/refused.html")]
-struct RefusedPage<'a> {
+struct ErrorPage<'a> {
     base: &'a BasePath,
     project_path: &'a str,
     title: &'a str,
@@ -367,7 +367,7 @@ struct RefusedPage<'a> {
 
 /// The content of an error page.
 #[derive(Clone)]
-struct Refusal {
+struct ErrorDetails {
     title: String,
     text: String,
     hint: String,
@@ -375,9 +375,9 @@ struct Refusal {
     project_path: String,
 }
 
-impl Refusal {
+impl ErrorDetails {
     fn page(&self, status: StatusCode, base: &BasePath) -> Response {
-        let page = RefusedPage {
+        let page = ErrorPage {
             base,
             project_path: &self.project_path,
             title: &self.title,
@@ -386,14 +386,14 @@ impl Refusal {
         };
         match page.render() {
             Ok(page) => (status, Html(page)).into_response(),
-            Err(_) => failed(status, &self.text),
+            Err(_) => plain_error(status, &self.text),
         }
     }
 }
 
 /// An error response that [`finish`] renders as a page.
-fn refused(status: StatusCode, title: &str, text: &str, hint: &str) -> Response {
-    let details = Refusal {
+fn error_page(status: StatusCode, title: &str, text: &str, hint: &str) -> Response {
+    let details = ErrorDetails {
         title: title.to_owned(),
         text: text.to_owned(),
         hint: hint.to_owned(),
@@ -402,14 +402,14 @@ fn refused(status: StatusCode, title: &str, text: &str, hint: &str) -> Response 
     (status, Extension(details)).into_response()
 }
 
-fn failed(status: StatusCode, text: &str) -> Response {
+fn plain_error(status: StatusCode, text: &str) -> Response {
     let kind = [(CONTENT_TYPE, "text/plain; charset=utf-8")];
     (status, kind, format!("{text}\n")).into_response()
 }
 
 /// The request is well-formed, but lacks a confirmation or has an invalid value.
 fn unprocessable(text: &str) -> Response {
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
+    error_page(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
 }
 
 fn unconfirmed(deleted: &str) -> Response {
@@ -420,7 +420,7 @@ fn unconfirmed(deleted: &str) -> Response {
 
 /// The path has a segment, such as an action, that the dashboard does not know.
 fn unknown(what: &str) -> Response {
-    refused(
+    error_page(
         StatusCode::NOT_FOUND,
         "Not found",
         &format!("Unknown {what}."),
@@ -451,7 +451,7 @@ impl IntoResponse for PageError {
                     name => format!("The {} “{name}” does not exist.", object.as_str()),
                 };
                 let hint = "Check the URL. It may have been renamed or deleted.";
-                return refused(StatusCode::NOT_FOUND, "Not found", &text, hint);
+                return error_page(StatusCode::NOT_FOUND, "Not found", &text, hint);
             }
             ApiError::Rejected { hint, .. } => (StatusCode::CONFLICT, FAILED, hint.as_str()),
             ApiError::Exhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "Too many requests", ""),
@@ -468,13 +468,13 @@ impl IntoResponse for PageError {
             ApiError::Denied { message, hint } => {
                 let text = fields::sentences(message.trim_start_matches("permission denied: "), "");
                 let hint = fields::sentences(&hint.replace("use a", "sign in with a"), "");
-                return refused(StatusCode::FORBIDDEN, "Permission denied", &text, &hint);
+                return error_page(StatusCode::FORBIDDEN, "Permission denied", &text, &hint);
             }
             ApiError::Unimplemented(_) | ApiError::Internal(_) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, FAILED, "")
             }
         };
-        refused(status, title, &self.0.to_string(), hint)
+        error_page(status, title, &self.0.to_string(), hint)
     }
 }
 

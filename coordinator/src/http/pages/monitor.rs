@@ -20,16 +20,16 @@ use vigilmon_proto::keys::check::summary;
 use vigilmon_proto::keys::without_flags;
 
 use super::dependencies::Dependencies;
-use super::format::{When, failing_since, measured, said, status_reason, vote};
+use super::format::{HtmlTime, failing_since, format_latency, region_summary, status_reason, vote};
 use super::history_bar::{HistoryBar, HistoryBars};
 use super::incident::agent_name;
 use super::incidents::IncidentRow;
 use super::overview::rows;
 use super::phases::{Bars, Timing};
-use super::response_times::{Asked, Rendered};
+use super::response_times::{PeriodQuery, Rendered};
 use super::silences::Silences;
 use super::uptime::{self, Figure};
-use super::{Frame, PageResult, Pages, Wanted};
+use super::{Frame, PageResult, Pages, RenderMode};
 use crate::api::{self, RegionResult, Resources, Viewer};
 use crate::http::entity_tag;
 
@@ -46,16 +46,16 @@ const RESULTS_MAX: usize = 1000;
 /// The maximum age of the results to read.
 const LOOK_BACK: Duration = Duration::from_hours(24);
 /// The maximum number of distinct failures shown.
-const FAILURES: usize = 8;
+const FAILURES_SHOWN: usize = 8;
 /// The label of the hint among a result's details.
 pub(super) const HINT: &str = "Hint";
-const INCIDENTS: usize = 10;
+const INCIDENTS_SHOWN: usize = 10;
 
 struct RegionRow {
     vote: &'static str,
     name: String,
     said: String,
-    seen: Option<When>,
+    seen: Option<HtmlTime>,
     timing: Option<Timing>,
     bars: Bars,
 }
@@ -67,8 +67,8 @@ struct Failure {
     regions: Vec<String>,
     count: usize,
     agent: String,
-    first: When,
-    at: When,
+    first: HtmlTime,
+    at: HtmlTime,
     took: String,
     reason: String,
     facts: Vec<(&'static str, String)>,
@@ -117,8 +117,8 @@ struct MonitorPage {
     target: String,
     status: &'static str,
     failing: bool,
-    since: When,
-    duration: When,
+    since: HtmlTime,
+    duration: HtmlTime,
     why: String,
     /// Whether no channel is notified when the monitor is down.
     unheard: bool,
@@ -154,18 +154,18 @@ struct MonitorPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Query(query): Query<Asked>,
+    Query(query): Query<PeriodQuery>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "monitor", "Monitor");
     let monitor = ctx.monitor(&reference)?;
     let response_times = pages.charts.of(&ctx, &monitor, &query).await?;
-    let page = shown(frame, &ctx, &monitor, response_times).await?;
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    let page = build_page(frame, &ctx, &monitor, response_times).await?;
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
-async fn shown(
+async fn build_page(
     frame: Frame,
     ctx: &Viewer,
     monitor: &Monitor,
@@ -175,7 +175,7 @@ async fn shown(
     let now = ctx.now();
     let results = results(ctx, monitor, now).await?;
     let incidents = ctx
-        .incidents_behind(Some(monitor.id), None, false, INCIDENTS)
+        .incidents_behind(Some(monitor.id), None, false, INCIDENTS_SHOWN)
         .await?;
     let history = HistoryBars::load(ctx, &[monitor.id])
         .await?
@@ -207,8 +207,8 @@ async fn shown(
         target: display_target(&spec.kind.target(), spec.invert),
         status: view.status.as_str(),
         failing: failing_since(&view).is_some(),
-        since: When::at(since),
-        duration: When::ongoing(since),
+        since: HtmlTime::at(since),
+        duration: HtmlTime::ongoing(since),
         why: why(&view, &directory),
         unheard: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
@@ -223,7 +223,7 @@ async fn shown(
         dependencies,
         warnings: warnings::of(spec, &view, &directory),
         history,
-        response_time: readings.and_then(|it| it.response_time).map(measured),
+        response_time: readings.and_then(|it| it.response_time).map(format_latency),
         expiry: Expiry::of(&view, now),
         detection: detection_time(spec, &view).map(duration::format),
         labels: labels.collect(),
@@ -283,8 +283,8 @@ fn regions(
         RegionRow {
             vote: vote(region.standing),
             name: directory.display_name(&region.region),
-            said: said(region),
-            seen: region.age.map(|age| When::ago(now - age)),
+            said: region_summary(region),
+            seen: region.age.map(|age| HtmlTime::ago(now - age)),
             timing: own.first().map(|newest| Timing::of(newest, longest)),
             bars: Bars::of(own, longest),
         }
@@ -300,7 +300,7 @@ fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
             continue;
         };
         let outcome = result.outcome.kind().as_str();
-        let (region, at) = (directory.display_name(region), When::at(result.started));
+        let (region, at) = (directory.display_name(region), HtmlTime::at(result.started));
         let same = failures
             .iter()
             .position(|it| it.outcome == outcome && it.reason == reason);
@@ -311,7 +311,7 @@ fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
             if let Err(place) = failure.regions.binary_search(&region) {
                 failure.regions.insert(place, region);
             }
-        } else if failures.len() < FAILURES {
+        } else if failures.len() < FAILURES_SHOWN {
             let observation = result.observation.as_deref();
             failures.push(Failure {
                 key: format!("{outcome}-{}", entity_tag(&reason).trim_matches('"')),
@@ -321,7 +321,7 @@ fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
                 agent: agent_name(result.agent, directory),
                 first: at,
                 at,
-                took: measured(result.took),
+                took: format_latency(result.took),
                 reason,
                 facts: observation.map(facts).unwrap_or_default(),
                 excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
@@ -343,11 +343,17 @@ pub(super) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
         facts.push(("Address", observation.address.clone()));
     }
     facts.extend(
-        observation.redirects
+        observation
+            .redirects
             .iter()
             .map(|to| ("Redirected to", to.clone())),
     );
-    facts.extend(observation.assertions.iter().map(|one| ("Assertion", one.clone())));
+    facts.extend(
+        observation
+            .assertions
+            .iter()
+            .map(|one| ("Assertion", one.clone())),
+    );
     if let Some(end) = observation.certificate_not_after {
         facts.push(("Certificate expires", end.to_rfc3339()));
     }

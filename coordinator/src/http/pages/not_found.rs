@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use super::project_path::{self, LeavesProject};
 use super::routes::PROJECT_PAGES;
-use super::{Pages, assets, guard, refused};
+use super::{Pages, assets, error_page, guard};
 
 /// The pages outside of [`PROJECT_PAGES`] whose URLs people type.
 const GLOBAL_PAGES: [&str; 2] = ["/account", "/sign-in"];
@@ -59,11 +59,11 @@ pub(super) async fn wrong_method(request: Request) -> Response {
         _ => "This URL does not support the method of the request.",
     };
     let status = StatusCode::METHOD_NOT_ALLOWED;
-    refused(status, "Method not allowed", text, "Nothing was changed.")
+    error_page(status, "Method not allowed", text, "Nothing was changed.")
 }
 
 pub(super) fn page() -> Response {
-    refused(
+    error_page(
         StatusCode::NOT_FOUND,
         "Page not found",
         "There is no page at this URL (error 404).",

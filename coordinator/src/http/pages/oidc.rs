@@ -17,8 +17,8 @@ use url::{Position, Url};
 use vigilmon_common::account::AccountError;
 use vigilmon_common::public_url::BasePath;
 
-use super::guard::own_path;
-use super::{Pages, account, cookie, failed, refused, see_other, sign_in};
+use super::guard::safe_redirect_path;
+use super::{Pages, account, cookie, error_page, plain_error, see_other, sign_in};
 use crate::api::access::oidc::SsoError;
 use crate::http::Peer;
 use crate::oidc::{Intent, OidcError, PENDING_LIFETIME};
@@ -78,7 +78,7 @@ pub(super) async fn start(
             (Intent::Link { email }, text)
         }
         (None, _) => {
-            let to = own_path(to.as_deref().unwrap_or_default()).to_owned();
+            let to = safe_redirect_path(to.as_deref().unwrap_or_default()).to_owned();
             (Intent::SignIn { to }, "Sign in at the provider.".to_owned())
         }
     };
@@ -86,7 +86,7 @@ pub(super) async fn start(
         || is_from_account_page(&headers, &pages.public_url);
     let (url, pending) = match oidc.start(intent).await {
         Ok(started) => started,
-        Err(error) => return error_page(&error, peer),
+        Err(error) => return sign_in_error(&error, peer),
     };
     let page = ContinuePage {
         base: &pages.base,
@@ -104,7 +104,7 @@ pub(super) async fn start(
         )
             .into_response(),
         Ok(page) => Html(page).into_response(),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
+        Err(_) => plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     };
     cookie::set(
         response,
@@ -132,7 +132,7 @@ pub(super) async fn callback(
         let text = "This sign-in has expired, was already completed, or was started in another \
                     browser, tab or hostname.";
         let hint = format!("Allow cookies, and start again at {}", pages.public_url);
-        return refused(StatusCode::BAD_REQUEST, FAILED, text, &hint);
+        return error_page(StatusCode::BAD_REQUEST, FAILED, text, &hint);
     };
     let response = if callback.error.is_empty() && !callback.code.is_empty() {
         let current = account::signed_in(&pages, &headers);
@@ -145,7 +145,7 @@ pub(super) async fn callback(
                     None => see_other(&done.to),
                 }
             }
-            Err(error) => error_page(&error, peer),
+            Err(error) => sign_in_error(&error, peer),
         }
     } else {
         declined(&callback)
@@ -177,7 +177,7 @@ fn is_from_account_page(headers: &HeaderMap, public_url: &Url) -> bool {
 }
 
 fn disabled() -> Response {
-    refused(
+    error_page(
         StatusCode::NOT_FOUND,
         "Not found",
         "Single sign-on is not configured.",
@@ -193,7 +193,7 @@ fn declined(callback: &Callback) -> Response {
         (error, description) => format!("{error} ({description})"),
     };
     let reason: String = reason.chars().take(ERROR_MAX).collect();
-    refused(
+    error_page(
         StatusCode::FORBIDDEN,
         FAILED,
         &format!("The provider returned {reason}."),
@@ -201,7 +201,7 @@ fn declined(callback: &Callback) -> Response {
     )
 }
 
-fn error_page(error: &SsoError, Peer(peer): Peer) -> Response {
+fn sign_in_error(error: &SsoError, Peer(peer): Peer) -> Response {
     let status = match error {
         SsoError::Oidc(OidcError::Provider { .. } | OidcError::Timeout) => StatusCode::BAD_GATEWAY,
         SsoError::Oidc(OidcError::CodeRejected) => StatusCode::BAD_REQUEST,
@@ -222,7 +222,7 @@ fn error_page(error: &SsoError, Peer(peer): Peer) -> Response {
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    refused(status, FAILED, &text, "")
+    error_page(status, FAILED, &text, "")
 }
 
 #[cfg(test)]

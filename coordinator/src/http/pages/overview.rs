@@ -10,11 +10,11 @@ use self::rows::Section;
 use super::bulk::Notice;
 use super::first_steps::FirstSteps;
 use super::heartbeats::{self, Summary};
-use super::list::{Around, so_many};
+use super::list::{ListControls, count_phrase};
 use super::params::Params;
 use super::silences::Silences;
 use super::system_incidents::SystemIncidents;
-use super::{Frame, PageResult, Pages, Wanted, uptime};
+use super::{Frame, PageResult, Pages, RenderMode, uptime};
 use crate::api::Viewer;
 
 mod causes;
@@ -25,12 +25,12 @@ pub(super) mod rows;
 mod selection;
 
 /// The states that the list can be filtered by, the worst first.
-pub(super) const WORDS: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
+pub(super) const STATUSES: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
 /// The rank of `up`. Lower ranks need attention.
 const HEALTHY: usize = 4;
 
 /// The number of monitors for each of [`STATUSES`].
-type Counts = [usize; WORDS.len()];
+type Counts = [usize; STATUSES.len()];
 
 /// A monitor's index in [`STATUSES`].
 pub(super) fn rank(summary: &StatusSummary) -> usize {
@@ -55,7 +55,7 @@ struct OverviewPage {
     heartbeats: Option<Summary>,
     query: OverviewQuery,
     wall_link: String,
-    around: Around,
+    around: ListControls,
     controls: Controls,
     /// The uptime period in words.
     period: &'static str,
@@ -68,7 +68,7 @@ struct OverviewPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
@@ -77,7 +77,7 @@ pub(super) async fn page(
     let sections = rows::sections(&ctx, &query, &selection).await?;
     let first_steps = FirstSteps::of(&ctx).await;
     let controls = Controls::new(&ctx.resources(), &query);
-    let mut around = Around::new(&query.list_filter(), &selection.selected);
+    let mut around = ListControls::new(&query.list_filter(), &selection.selected);
     around.pager.unit = query.group.is_some().then_some("groups");
     let subject = match query.is_filtered() {
         true => "matching monitor",
@@ -95,7 +95,7 @@ pub(super) async fn page(
         heartbeats: heartbeats::summary(&frame.heartbeats),
         around,
         controls,
-        period: uptime::SPANS[query.period],
+        period: uptime::PERIOD_LABELS[query.period],
         wall_link: query.filters().link("/wall"),
         query,
         sections,
@@ -103,13 +103,13 @@ pub(super) async fn page(
         notice: Notice::read(&params),
         frame,
     };
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// The page heading: the worst state, and how many monitors have it.
 pub(super) fn verdict(counts: &[usize], exist: usize, noun: &str) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
-    let of = |count: usize| so_many(count, total, noun);
+    let of = |count: usize| count_phrase(count, total, noun);
     let [down, failing, degraded, unknown, up, _] = counts else {
         return ("unknown", String::new());
     };
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_worst_is_said_first() {
+    fn the_headline_reports_the_worst_status() {
         let said = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
         assert_eq!(said([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");
         assert_eq!(said([3, 0, 0, 0, 0, 0]), "All monitors are down");

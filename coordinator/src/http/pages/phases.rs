@@ -7,7 +7,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
 
-use super::format::measured;
+use super::format::format_latency;
 use super::monitor::BARS;
 
 /// The width of a chart, in SVG units.
@@ -15,7 +15,7 @@ const WIDTH: f64 = 600.0;
 /// The height of a bar chart, in SVG units.
 const HEIGHT: f64 = 28.0;
 /// Keeps the bar of a fast result visible.
-const LOWEST: f64 = 3.0;
+const MIN_BAR_HEIGHT: f64 = 3.0;
 
 /// The phases of one check.
 pub(super) struct Timing {
@@ -50,7 +50,7 @@ impl Timing {
             drawn.push(Phase {
                 word,
                 class,
-                took: measured(took),
+                took: format_latency(took),
                 x: format!("{x:.1}"),
                 width: format!("{width:.1}"),
             });
@@ -58,7 +58,7 @@ impl Timing {
         }
         Self {
             phases: drawn,
-            total: measured(result.took),
+            total: format_latency(result.took),
         }
     }
 }
@@ -87,8 +87,8 @@ impl Bars {
         let bar = |result: &&CheckResult| {
             let what = result.outcome.reason().map(ToString::to_string);
             let what = what.unwrap_or_else(|| "up".to_owned());
-            let took = measured(result.took);
-            Drawn {
+            let took = format_latency(result.took);
+            BarValue {
                 class: result.outcome.kind().as_str(),
                 // Failures get the full height, so that fast ones are visible too.
                 height: match result.outcome.is_down() {
@@ -105,11 +105,11 @@ impl Bars {
     }
 
     /// Lays out values that are ordered newest first.
-    pub(super) fn drawn(all: impl Iterator<Item = Drawn>, label: String) -> Self {
+    pub(super) fn drawn(all: impl Iterator<Item = BarValue>, label: String) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "at most BARS")]
         let step = WIDTH / BARS as f64;
-        let bar = |(place, one): (usize, Drawn)| {
-            let height = LOWEST + one.height.clamp(0.0, 1.0) * (HEIGHT - LOWEST);
+        let bar = |(place, one): (usize, BarValue)| {
+            let height = MIN_BAR_HEIGHT + one.height.clamp(0.0, 1.0) * (HEIGHT - MIN_BAR_HEIGHT);
             #[expect(clippy::cast_precision_loss, reason = "at most BARS")]
             let x = WIDTH - step * (place + 1) as f64;
             Bar {
@@ -127,7 +127,7 @@ impl Bars {
 }
 
 /// The data of one bar.
-pub(super) struct Drawn {
+pub(super) struct BarValue {
     pub(super) class: &'static str,
     /// A fraction of the chart's height, from 0 to 1.
     pub(super) height: f64,

@@ -12,7 +12,7 @@ use axum::routing::any;
 use tower::ServiceExt;
 use vigilmon_common::project::DEFAULT_PROJECT;
 
-use super::{Pages, Refusal, not_found};
+use super::{ErrorDetails, Pages, not_found};
 
 const PREFIX: &str = "/projects/";
 
@@ -73,7 +73,7 @@ fn add_prefix(response: &mut Response, prefix: String) {
     if let Some(Ok(to)) = to.map(|path| HeaderValue::from_str(&format!("{prefix}{path}"))) {
         headers.insert(LOCATION, to);
     }
-    if let Some(details) = response.extensions_mut().get_mut::<Refusal>() {
+    if let Some(details) = response.extensions_mut().get_mut::<ErrorDetails>() {
         details.project_path = prefix;
     }
 }

@@ -17,11 +17,11 @@ use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
 use super::filter_form::{FilterErrors, parse_labels};
-use super::format::{When, lasting};
+use super::format::{HtmlTime, format_duration};
 use super::list::{LONG_PAGE, Pager, Window, contains};
 use super::params::{Params, link};
 use super::uptime::maintenance;
-use super::{Frame, PageResult, Pages, Wanted, see_other, unprocessable};
+use super::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
 use crate::api::uptime::{ReportRow, report};
 use crate::api::{self, Viewer};
 
@@ -198,7 +198,7 @@ fn downtime(down: Duration, observed: Duration) -> String {
     match (observed.is_zero(), down.is_zero()) {
         (true, _) => "–".to_owned(),
         (false, true) => "0s".to_owned(),
-        (false, false) => lasting(down),
+        (false, false) => format_duration(down),
     }
 }
 
@@ -214,7 +214,7 @@ struct ReportPage {
     csv: String,
     incidents: String,
     /// The time of the figures, if the month has not ended.
-    as_of: Option<When>,
+    as_of: Option<HtmlTime>,
     retention_days: u64,
     is_partly_expired: bool,
     empty: Option<Empty>,
@@ -230,7 +230,7 @@ pub(super) async fn redirect(_: Viewer) -> Response {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
     let now = ctx.now();
@@ -291,7 +291,7 @@ pub(super) async fn page(
         next: (month < current).then(|| adjacent(month.next().max(oldest))),
         csv: view.link("/reports/uptime.csv", month, ""),
         incidents: view.incidents(("label", view.label.as_str())),
-        as_of: (month == current).then(|| When::at(now)),
+        as_of: (month == current).then(|| HtmlTime::at(now)),
         retention_days: RETENTION.as_secs() / DAY.as_secs(),
         is_partly_expired: month == oldest,
         empty,
@@ -304,7 +304,7 @@ pub(super) async fn page(
         pager,
         view,
     };
-    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok(render_mode.versioned(response, version.as_deref()))
 }
 

@@ -23,8 +23,8 @@ use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, LATELY, Span, Spans, outages};
 
-use super::format::{When, measured};
-use super::uptime::SPANS;
+use super::format::{HtmlTime, format_latency};
+use super::uptime::PERIOD_LABELS;
 use crate::api::{self, ApiError, Viewer};
 
 /// The width of a chart, in SVG units.
@@ -34,13 +34,13 @@ const HEIGHT: i64 = 200;
 /// The minimum width of an outage. Over 90 days, ten minutes would be a tenth of a unit.
 const OUTAGE_WIDTH: i64 = 3;
 /// The maximum number of grid lines above zero.
-const LINES: u64 = 4;
+const GRID_LINES_MAX: u64 = 4;
 /// How many of the latest incidents are searched for outages.
-const INCIDENTS: usize = 500;
-const KEPT: Duration = Duration::from_mins(1);
-const KEPT_RECENT: Duration = Duration::from_secs(5);
+const INCIDENTS_MAX: usize = 500;
+const CACHE_TTL: Duration = Duration::from_mins(1);
+const RECENT_CACHE_TTL: Duration = Duration::from_secs(5);
 /// The maximum number of cached charts, each up to about 60 kB.
-const CHARTS: usize = 64;
+const CACHE_CAPACITY: usize = 64;
 
 /// An entry of [`LATELY`]: its `span` parameter and its length.
 type Period = (&'static str, Duration);
@@ -58,12 +58,12 @@ const YOUNG: Duration = Duration::from_hours(6);
 
 /// The requested period. An unknown value selects the default.
 #[derive(Deserialize)]
-pub(super) struct Asked {
+pub(super) struct PeriodQuery {
     #[serde(default)]
     span: String,
 }
 
-impl Asked {
+impl PeriodQuery {
     /// `None` selects [`RECENT`].
     fn period(&self, monitor_age: Duration) -> Option<Period> {
         let named = LATELY.into_iter().find(|(word, _)| *word == self.span);
@@ -108,8 +108,8 @@ pub(super) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
 
 fn lifetime(period: &str) -> Duration {
     match period {
-        RECENT => KEPT_RECENT,
-        _ => KEPT,
+        RECENT => RECENT_CACHE_TTL,
+        _ => CACHE_TTL,
     }
 }
 
@@ -117,13 +117,15 @@ impl Charts {
     fn get(&self, key: Key, now: Time) -> Option<Rendered> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // Also drop entries from the future, in case the clock was set back.
-        all.retain(|(_, word), (rendered_at, _)| (*rendered_at..*rendered_at + lifetime(word)).contains(&now));
+        all.retain(|(_, word), (rendered_at, _)| {
+            (*rendered_at..*rendered_at + lifetime(word)).contains(&now)
+        });
         all.get(&key).map(|(_, rendered)| rendered.clone())
     }
 
     fn put(&self, key: Key, now: Time, rendered: &Rendered) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if all.len() < CHARTS {
+        if all.len() < CACHE_CAPACITY {
             all.insert(key, (now, rendered.clone()));
         }
     }
@@ -133,11 +135,11 @@ impl Charts {
         &self,
         ctx: &Viewer,
         monitor: &Monitor,
-        query: &Asked,
+        query: &PeriodQuery,
     ) -> api::Result<Rendered> {
         let now = ctx.now();
         let (word, span, incidents) = match query.period(now.since(monitor.created_at)) {
-            Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS),
+            Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS_MAX),
             None => {
                 let span = recent_span(monitor.spec.interval, monitor.created_at, now);
                 (RECENT, span, RECENT_INCIDENTS)
@@ -157,7 +159,7 @@ impl Charts {
         let named = |region: &Region| (region.clone(), directory.display_name(region));
         let regions: Vec<_> = regions.into_iter().map(named).collect();
         drop(directory);
-        let chart = Part::new(
+        let chart = ChartSection::new(
             word,
             span,
             monitor.spec.interval,
@@ -169,7 +171,7 @@ impl Charts {
         let rendered = rendered.map_err(|e| ApiError::Internal(e.to_string()))?;
         let rendered = Rendered(rendered.into());
         // A new monitor's page opens before the first result. Do not cache that empty chart.
-        if now.since(monitor.created_at) >= KEPT {
+        if now.since(monitor.created_at) >= CACHE_TTL {
             self.put(key, now, &rendered);
         }
         Ok(rendered)
@@ -198,7 +200,7 @@ fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
 
 #[derive(Template)]
 #[template(path = "pages/response_times.html")]
-struct Part {
+struct ChartSection {
     periods: Vec<(&'static str, &'static str, bool)>,
     /// The labels of the grid lines, from the top.
     scale: Vec<String>,
@@ -221,11 +223,11 @@ struct Chart {
     outages: String,
     median_line: String,
     p95_line: String,
-    values: Vec<Value>,
+    values: Vec<Tooltip>,
 }
 
 /// The tooltip of a point.
-struct Value {
+struct Tooltip {
     x: i64,
     title: String,
 }
@@ -236,7 +238,7 @@ struct Row {
     cells: Vec<String>,
 }
 
-impl Part {
+impl ChartSection {
     fn new(
         chosen: &str,
         span: SteppedSpan,
@@ -252,7 +254,7 @@ impl Part {
             end: span.points().last().unwrap_or(span.from) + span.step,
             top: step * u32::try_from(count).unwrap_or(u32::MAX),
             // If the check interval exceeds the step, most points are empty.
-            reach: span.step.max(interval * 2),
+            max_gap: span.step.max(interval * 2),
         };
         let line = |n: u64| {
             let y = i64::try_from(n).unwrap_or(0) * HEIGHT / i64::try_from(count).unwrap_or(1);
@@ -264,11 +266,13 @@ impl Part {
             drawing.chart(name, &own, &down_in(region, incidents, span.to))
         };
         let words = LATELY.into_iter().map(|(word, _)| word);
-        let periods = [(RECENT, "Recent")].into_iter().chain(words.zip(SPANS));
+        let periods = [(RECENT, "Recent")]
+            .into_iter()
+            .chain(words.zip(PERIOD_LABELS));
         let periods = periods.map(|(word, name)| (word, name, word == chosen));
         Self {
             periods: periods.collect(),
-            scale: (0..=count).rev().map(|n| height(step, n)).collect(),
+            scale: (0..=count).rev().map(|n| grid_label(step, n)).collect(),
             lines: (0..=count).map(line).collect(),
             axis: drawing.axis(),
             column: drawing.x(span.from + span.step).max(1),
@@ -285,7 +289,7 @@ struct Drawing {
     /// The duration at the upper edge.
     top: Duration,
     /// Points that are further apart are not joined: nothing was observed between them.
-    reach: Duration,
+    max_gap: Duration,
 }
 
 impl Drawing {
@@ -303,14 +307,18 @@ impl Drawing {
     fn chart(&self, name: &str, points: &[(Time, &Summary)], down: &Spans) -> Chart {
         let mut whole = Summary::default();
         points.iter().for_each(|(_, summary)| whole.merge(summary));
-        let value = |(at, summary): &(Time, &Summary)| Value {
+        let value = |(at, summary): &(Time, &Summary)| Tooltip {
             x: self.x(*at + self.span.step / 2),
-            title: format!("{}: {}", when(*at, self.span.step), said(summary)),
+            title: format!(
+                "{}: {}",
+                time_label(*at, self.span.step),
+                format_summary(summary)
+            ),
         };
         Chart {
             region: name.to_owned(),
-            median: whole.median().map(measured).unwrap_or_default(),
-            p95: whole.p95().map(measured).unwrap_or_default(),
+            median: whole.median().map(format_latency).unwrap_or_default(),
+            p95: whole.p95().map(format_latency).unwrap_or_default(),
             outages: self.outages(down),
             median_line: self.line(points, Summary::median),
             p95_line: self.line(points, Summary::p95),
@@ -326,7 +334,7 @@ impl Drawing {
         for (at, summary) in points {
             let Some(took) = value(summary) else { continue };
             let (x, y) = (self.x(*at + self.span.step / 2), self.y(took));
-            let joined = last.is_some_and(|last| at.since(last) <= self.reach);
+            let joined = last.is_some_and(|last| at.since(last) <= self.max_gap);
             // Start at the point's left edge, so that an isolated point is visible.
             let _ = match joined {
                 true => write!(line, " {x} {y}"),
@@ -362,7 +370,7 @@ impl Drawing {
         let whole = self.end.since(self.span.from);
         let moment = |n: u32| self.span.from + whole * n / 4;
         let text = |at: Time| match self.span.step < HOUR {
-            true => When::clock(at).to_string(),
+            true => HtmlTime::clock(at).to_string(),
             // The last step may end at the coming midnight.
             false => date(at.min(self.span.to)),
         };
@@ -376,10 +384,10 @@ fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec
         let of = |region: &Region| points.get(&(region.clone(), at));
         let found: Vec<_> = regions.iter().map(|(region, _)| of(region)).collect();
         found.iter().any(Option::is_some).then(|| Row {
-            at: when(at, span.step),
+            at: time_label(at, span.step),
             cells: found
                 .into_iter()
-                .map(|one| one.map_or_else(String::new, said))
+                .map(|one| one.map_or_else(String::new, format_summary))
                 .collect(),
         })
     };
@@ -389,10 +397,11 @@ fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec
 }
 
 /// Such as `84 ms, p95 212 ms`, followed by the number of failures.
-fn said(summary: &Summary) -> String {
+fn format_summary(summary: &Summary) -> String {
     let all = summary.up + summary.degraded + summary.down;
     let times = summary.median().zip(summary.p95());
-    let times = times.map(|(median, p95)| format!("{}, p95 {}", measured(median), measured(p95)));
+    let times = times
+        .map(|(median, p95)| format!("{}, p95 {}", format_latency(median), format_latency(p95)));
     match (times, summary.down) {
         (Some(times), 0) => times,
         (Some(times), down) => format!("{times}, {down} of {all} down"),
@@ -406,13 +415,13 @@ fn scale(longest: Duration) -> (Duration, u64) {
     let millis = u64::try_from(longest.as_micros().div_ceil(1000)).unwrap_or(u64::MAX);
     let magnitudes = (0..16).map(|power| 10_u64.pow(power));
     let mut steps = magnitudes.flat_map(|one| [one, 2 * one, 5 * one]);
-    let fits = |step: &u64| millis <= step * LINES;
-    let step = steps.find(fits).unwrap_or(u64::MAX / LINES);
+    let fits = |step: &u64| millis <= step * GRID_LINES_MAX;
+    let step = steps.find(fits).unwrap_or(u64::MAX / GRID_LINES_MAX);
     (Duration::from_millis(step), millis.div_ceil(step).max(1))
 }
 
 /// The label of a grid line: `0`, `50 ms`, `1.5 s`.
-fn height(step: Duration, n: u64) -> String {
+fn grid_label(step: Duration, n: u64) -> String {
     let millis = u64::try_from(step.as_millis()).unwrap_or(u64::MAX) * n;
     match millis {
         0 => "0".to_owned(),
@@ -425,7 +434,7 @@ fn height(step: Duration, n: u64) -> String {
 
 /// Formats a point's start with the precision of `step`. It uses UTC, because scripts do not
 /// localize tooltips.
-fn when(at: Time, step: Duration) -> String {
+fn time_label(at: Time, step: Duration) -> String {
     let iso = at.to_rfc3339();
     let has_seconds = !step.as_secs().is_multiple_of(60);
     let clock = iso

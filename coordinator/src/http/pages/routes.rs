@@ -100,7 +100,7 @@ pub(crate) const PROJECT_PAGES: &[Page] = pages! {
     Get       "/publish/pages/{reference}/edit" status_pages::form::edit;
     LargePost "/publish/pages/{reference}/edit" status_pages::form::save;
     Post      "/publish/pages/{reference}/remove" status_pages::one::remove;
-    Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::take_back;
+    Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::delete_post;
     Get       "/publish/pages/{reference}/subscribers" status_pages::subscribers::page;
     Post      "/publish/pages/{reference}/subscribers/remove" status_pages::subscribers::remove;
 

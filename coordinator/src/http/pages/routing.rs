@@ -15,9 +15,9 @@ use vigilmon_common::notify::unheard::{Watched, unheard};
 use vigilmon_proto::v1;
 
 use super::fields::watched_names;
-use super::monitor::actions::Sure;
+use super::monitor::actions::ConfirmationForm;
 use super::silences::Silences;
-use super::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed};
+use super::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
 use crate::api::{self, Editor, Resources, Viewer};
 
 pub(super) mod form;
@@ -25,13 +25,13 @@ pub(super) mod form;
 /// The path of the route list.
 const LIST: &str = "/alerts/routing";
 /// The maximum number of monitor and heartbeat names for autocompletion.
-const OFFERED_MAX: usize = 200;
+const SUGGESTIONS_MAX: usize = 200;
 /// The maximum number of unrouted monitors and heartbeats to list.
-const UNHEARD_MAX: usize = 10;
+const UNROUTED_MAX: usize = 10;
 
 /// Selects the monitor or heartbeat whose routing is explained.
 #[derive(Deserialize)]
-pub(super) struct Asked {
+pub(super) struct ExplainQuery {
     #[serde(default)]
     of: String,
 }
@@ -45,13 +45,13 @@ struct Row {
 }
 
 /// The notified channels and non-matching routes for one incident scope or warning.
-struct Heading {
+struct ExplanationSection {
     what: String,
-    heard: Vec<HeardRow>,
+    heard: Vec<RecipientRow>,
     passed: Vec<(String, String)>,
 }
 
-struct HeardRow {
+struct RecipientRow {
     channel: String,
     when: String,
     why: String,
@@ -71,15 +71,15 @@ struct RoutingPage {
     of: String,
     offered: Vec<String>,
     /// An error if the monitor does not exist.
-    explained: Option<Result<Vec<Heading>, String>>,
+    explained: Option<Result<Vec<ExplanationSection>, String>>,
     down_ancestors: Vec<v1::AncestorIncident>,
 }
 
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
-    Query(query): Query<Asked>,
+    render_mode: RenderMode,
+    Query(query): Query<ExplainQuery>,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
     let routing = ctx.effective_routing();
@@ -90,7 +90,9 @@ pub(super) async fn page(
                 let all = incidents.iter().chain(&warnings);
                 (
                     name,
-                    Some(Ok(all.map(|one| heading(one, &routing)).collect())),
+                    Some(Ok(all
+                        .map(|one| explanation_section(one, &routing))
+                        .collect())),
                 )
             }
             Err(error) => (of.to_owned(), Some(Err(error.to_string()))),
@@ -111,14 +113,14 @@ pub(super) async fn page(
             .map(|route| row(route, &routing, &directory))
             .collect(),
         has_channels: !routing.channels.is_empty(),
-        unheard: without_audience(&directory, &routing),
+        unheard: unrouted_names(&directory, &routing),
         of,
-        offered: watched_names(&directory).take(OFFERED_MAX).collect(),
+        offered: watched_names(&directory).take(SUGGESTIONS_MAX).collect(),
         explained,
         down_ancestors,
     };
     drop(directory);
-    render_mode.answer(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
 /// The warnings about channels and events that the routes leave out.
@@ -129,12 +131,12 @@ pub(super) fn gaps(ctx: &Viewer) -> Vec<String> {
         .collect()
 }
 
-fn without_audience(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
+fn unrouted_names(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
     let monitors = directory.monitors().map(|one| Watched::from(&**one));
     let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
     let mut names = unheard(monitors.chain(heartbeats), routing).names;
-    let more = names.len().saturating_sub(UNHEARD_MAX);
-    names.truncate(UNHEARD_MAX);
+    let more = names.len().saturating_sub(UNROUTED_MAX);
+    names.truncate(UNROUTED_MAX);
     (names.iter().map(ToString::to_string).collect(), more)
 }
 
@@ -194,14 +196,14 @@ fn channels(ids: &[ChannelId], routing: &Routing) -> String {
     names.join(", ")
 }
 
-fn heading(one: &Explanation, routing: &Routing) -> Heading {
+fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSection {
     let unmatched = one.passed.iter().map(|unmatched| {
         let because = unmatched.because.iter().map(|because| because.text.clone());
         let route = routing.routes.get(&unmatched.route);
         let name = route.map_or_else(String::new, |route| route.name.to_string());
         (name, because.collect::<Vec<_>>().join("; "))
     });
-    Heading {
+    ExplanationSection {
         what: match one.warning {
             None => format!("{} incidents, {}", one.scope, one.severity),
             Some(word) => format!("{word}, {}", one.severity),
@@ -209,13 +211,13 @@ fn heading(one: &Explanation, routing: &Routing) -> Heading {
         heard: one
             .heard
             .iter()
-            .map(|recipient| heard_row(recipient, routing))
+            .map(|recipient| recipient_row(recipient, routing))
             .collect(),
         passed: unmatched.collect(),
     }
 }
 
-fn heard_row(recipient: &Heard, routing: &Routing) -> HeardRow {
+fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
     let route = |id| {
         let route = routing.routes.get(id);
         route.map_or_else(String::new, |route| route.name.to_string())
@@ -237,7 +239,7 @@ fn heard_row(recipient: &Heard, routing: &Routing) -> HeardRow {
             "; unless acknowledged",
         ),
     };
-    HeardRow {
+    RecipientRow {
         channel: channel(recipient.channel, routing),
         when,
         why: why + unless,
@@ -252,9 +254,9 @@ fn heard_row(recipient: &Heard, routing: &Routing) -> HeardRow {
 pub(super) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,
-    Form(form): Form<Sure>,
+    Form(form): Form<ConfirmationForm>,
 ) -> PageResult {
-    if !form.is_given() {
+    if !form.is_confirmed() {
         return Ok(unconfirmed("route"));
     }
     let request = request!(DeleteRouteRequest { r#ref: reference });

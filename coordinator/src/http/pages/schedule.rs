@@ -19,12 +19,12 @@ const DAYS: [&str; 7] = [
     "Saturday",
 ];
 
-pub(super) fn words(schedule: &Schedule) -> String {
+pub(super) fn describe(schedule: &Schedule) -> String {
     match schedule {
         Schedule::Every(every) => format!("every {}", period(*every)),
         Schedule::Cron(cron) => {
             let zone = cron.time_zone();
-            match times(cron.expression()) {
+            match describe_cron(cron.expression()) {
                 Some(times) => format!("{times}, {zone}"),
                 None => format!("cron {}, {zone}", cron.expression()),
             }
@@ -38,7 +38,7 @@ pub(super) fn expression(schedule: &Schedule) -> Option<&str> {
         Schedule::Every(_) => None,
         Schedule::Cron(cron) => {
             let written = Cron::expression(cron);
-            times(written).map(|_| written)
+            describe_cron(written).map(|_| written)
         }
     }
 }
@@ -74,7 +74,7 @@ fn period(every: Duration) -> String {
 }
 
 /// Describes a common cron pattern. `None` for any other.
-fn times(expression: &str) -> Option<String> {
+fn describe_cron(expression: &str) -> Option<String> {
     let fields: Vec<&str> = expression.split_whitespace().collect();
     let [minute, hour, day, "*", weekday] = fields.as_slice() else {
         return None;
@@ -145,8 +145,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_period_is_said_in_its_largest_whole_unit() {
-        let said = |text: &str| words(&Schedule::Every(duration::parse(text).unwrap()));
+    fn a_period_uses_its_largest_whole_unit() {
+        let said = |text: &str| describe(&Schedule::Every(duration::parse(text).unwrap()));
         assert_eq!(said("25h"), "every 25 hours");
         assert_eq!(said("1d"), "every day");
         assert_eq!(said("10s"), "every 10 seconds");
@@ -157,8 +157,9 @@ mod tests {
     }
 
     #[test]
-    fn common_cron_expressions_are_said_in_words_and_others_as_written() {
-        let said = |text: &str| words(&Schedule::Cron(Cron::parse(text, "Europe/Berlin").unwrap()));
+    fn common_cron_expressions_are_described_and_others_shown_verbatim() {
+        let said =
+            |text: &str| describe(&Schedule::Cron(Cron::parse(text, "Europe/Berlin").unwrap()));
         let known = [
             ("* * * * *", "every minute"),
             ("*/5 * * * *", "every 5 minutes"),

@@ -7,7 +7,7 @@ use vigilmon_common::account::MemberRole;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
-use super::fields::in_words;
+use super::fields::format_problem;
 use super::see_other;
 use crate::api::{RequiredRole, Viewer};
 
@@ -18,7 +18,7 @@ pub(super) mod plan;
 pub(super) mod tokens;
 
 /// The entry in the navigation.
-const HERE: &str = "settings";
+const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
 const FIELDS: [&str; 7] = [
     "addresses",
@@ -58,7 +58,7 @@ impl FormErrors {
 
     fn matching(&self, matches: impl Fn(&str) -> bool) -> String {
         let problems = self.0.as_slice().iter().filter(|it| matches(&it.field));
-        problems.map(in_words).collect::<Vec<_>>().join("\n")
+        problems.map(format_problem).collect::<Vec<_>>().join("\n")
     }
 
     pub(super) fn status(&self) -> StatusCode {

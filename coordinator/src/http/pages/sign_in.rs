@@ -19,17 +19,18 @@ use vigilmon_common::web_session::{LinkRefused, SESSION_FOR};
 
 use super::account::form::{AccountForm, Input, Link, render};
 use super::account::{self, code};
-use super::guard::{cookies, own_path, sign_in_path, user};
-use super::{Pages, cookie, refused, see_other};
+use super::guard::{cookies, safe_redirect_path, sign_in_path, user};
+use super::{Pages, cookie, error_page, see_other};
 use crate::api::access::account::{LinkRequest, Rejection, Rejections};
 use crate::api::access::session::TokenRejected;
 use crate::http::Peer;
 
-const ANOTHER: &str = "Run `vigilmon sign-in` to get a new link, or sign in with an API token.";
+const NEW_LINK_HINT: &str =
+    "Run `vigilmon sign-in` to get a new link, or sign in with an API token.";
 
 /// The redirect target after sign-in.
 #[derive(Deserialize)]
-pub(super) struct Back {
+pub(super) struct ReturnTo {
     #[serde(default)]
     to: String,
 }
@@ -74,10 +75,10 @@ struct EnterPage<'a> {
 
 pub(super) async fn page(
     State(pages): State<Pages>,
-    Query(back): Query<Back>,
+    Query(back): Query<ReturnTo>,
     headers: HeaderMap,
 ) -> Response {
-    let to = own_path(&back.to);
+    let to = safe_redirect_path(&back.to);
     if has_session(&pages, &headers) {
         return see_other(to);
     }
@@ -91,7 +92,7 @@ pub(super) async fn submit(
     headers: HeaderMap,
     Form(fields): Form<Fields>,
 ) -> Response {
-    let to = own_path(&fields.to);
+    let to = safe_redirect_path(&fields.to);
     if !fields.token.is_empty() || !offers_accounts(&pages) {
         return by_token(&pages, peer, &headers, &fields.token, to);
     }
@@ -139,13 +140,13 @@ pub(super) async fn link(
     State(pages): State<Pages>,
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
     Path(link): Path<String>,
-    Query(back): Query<Back>,
+    Query(back): Query<ReturnTo>,
     headers: HeaderMap,
 ) -> Response {
     if let Err(why) = pages.sessions.check_link(&link) {
         return not_signed_in(&pages, peer, || bad_link(why));
     }
-    let to = own_path(&back.to);
+    let to = safe_redirect_path(&back.to);
     let base = &pages.base;
     let project = pages.sessions.link_project(&link);
     let Some(project) = project.filter(|it| !it.id.is_default() && has_session(&pages, &headers))
@@ -173,20 +174,20 @@ pub(super) async fn by_link(
     ConnectInfo(Peer(peer)): ConnectInfo<Peer>,
     Path(link): Path<String>,
     headers: HeaderMap,
-    Form(back): Form<Back>,
+    Form(back): Form<ReturnTo>,
 ) -> Response {
     match pages.sessions.follow_link(&link) {
         Ok(secret) => {
             tracing::info!(%peer, "signed in with a link");
-            signed_in(&pages, &headers, &secret, own_path(&back.to))
+            signed_in(&pages, &headers, &secret, safe_redirect_path(&back.to))
         }
         Err(why) => not_signed_in(&pages, peer, || bad_link(why)),
     }
 }
 
-pub(super) async fn out(
+pub(super) async fn sign_out(
     State(pages): State<Pages>,
-    Query(back): Query<Back>,
+    Query(back): Query<ReturnTo>,
     headers: HeaderMap,
 ) -> Response {
     let secrets: Vec<&str> = cookies(&headers, &pages.public_url).collect();
@@ -195,7 +196,7 @@ pub(super) async fn out(
         if pages.accounts.sign_out(secret).await.is_err() {
             let text = "The session could not be ended, so you are still signed in.";
             let status = StatusCode::SERVICE_UNAVAILABLE;
-            return refused(
+            return error_page(
                 status,
                 "Service unavailable",
                 text,
@@ -203,7 +204,7 @@ pub(super) async fn out(
             );
         }
     }
-    let response = see_other(&sign_in_path(own_path(&back.to)));
+    let response = see_other(&sign_in_path(safe_redirect_path(&back.to)));
     cookie::set(
         response,
         &pages,
@@ -230,7 +231,7 @@ pub(super) fn signed_in(pages: &Pages, headers: &HeaderMap, secret: &str, to: &s
 fn not_signed_in(pages: &Pages, peer: IpAddr, why: impl FnOnce() -> Response) -> Response {
     match pages.sessions.count_failure(peer) {
         Ok(()) => why(),
-        Err(wait) => too_often(wait),
+        Err(wait) => rate_limited(wait),
     }
 }
 
@@ -287,11 +288,11 @@ fn bad_link(why: LinkRefused) -> Response {
             "This coordinator did not issue the link, or has restarted since issuing it.",
         ),
     };
-    refused(StatusCode::GONE, title, text, ANOTHER)
+    error_page(StatusCode::GONE, title, text, NEW_LINK_HINT)
 }
 
-fn too_often(wait: Duration) -> Response {
-    let mut response = refused(
+fn rate_limited(wait: Duration) -> Response {
+    let mut response = error_page(
         StatusCode::TOO_MANY_REQUESTS,
         "Too many attempts",
         "There were too many failed sign-in attempts from your IP address.",

@@ -8,7 +8,7 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::{self, Schedule};
 use vigilmon_proto::convert;
 
-use super::format::When;
+use super::format::HtmlTime;
 use crate::api::{self, Editor, Viewer};
 
 pub(super) mod form;
@@ -47,7 +47,7 @@ pub(super) struct Banner {
     pub(super) title: String,
     /// The notifications that it holds.
     pub(super) scope: String,
-    pub(super) until: When,
+    pub(super) until: HtmlTime,
 }
 
 impl Silences {
@@ -74,7 +74,7 @@ impl Silences {
                 is_recurring: matches!(silence.schedule, Schedule::Repeated { .. }),
                 title: silence.to_string(),
                 scope: silence.scope(&routing),
-                until: When::at(*until),
+                until: HtmlTime::at(*until),
             });
         Self {
             listed: listed.collect(),

@@ -10,7 +10,7 @@ use axum::response::Response;
 use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{PublicStatus, open_notice};
 
-use super::{Frame, Pages, Wanted};
+use super::{Frame, Pages, RenderMode};
 use crate::api::{PublicPage, Viewer};
 
 pub(super) mod form;
@@ -58,7 +58,11 @@ struct StatusPagesPage {
     rows: Vec<Row>,
 }
 
-pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> Response {
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> Response {
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status pages");
     let all: Vec<Arc<PublicPage>> = {
         let directory = ctx.resources();
@@ -67,7 +71,7 @@ pub(super) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: W
     let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&ctx, one)).collect();
     rows.sort_by(|a, b| a.title.cmp(&b.title));
     let page = StatusPagesPage { frame, rows };
-    render_mode.answer(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
 /// `12 entries, 1 down`.
@@ -96,7 +100,7 @@ mod tests {
     use super::entries;
 
     #[test]
-    fn a_list_says_how_much_a_page_shows_and_how_much_is_down() {
+    fn the_summary_counts_all_entries_and_those_that_are_down() {
         assert_eq!(entries(&[]), "0 entries");
         assert_eq!(entries(&[Up]), "1 entry");
         assert_eq!(entries(&[Up, Degraded, Down]), "3 entries, 1 down");

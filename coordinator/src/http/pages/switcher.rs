@@ -10,7 +10,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use vigilmon_common::project::Project;
 
-use super::{Frame, Pages, Wanted, guard, see_other};
+use super::{Frame, Pages, RenderMode, guard, see_other};
 use crate::api::Viewer;
 
 /// Projects in the switcher, which is part of every page.
@@ -75,7 +75,7 @@ pub(super) async fn redirect(State(pages): State<Pages>, headers: HeaderMap) -> 
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Query(search): Query<Search>,
 ) -> Response {
     let text = search.q.trim().to_lowercase();
@@ -84,5 +84,5 @@ pub(super) async fn page(
         found: ProjectList::matching(&ctx, &text, LIST_MAX),
         text,
     };
-    render_mode.answer(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }

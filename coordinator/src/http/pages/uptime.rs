@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use vigilmon_common::uptime::{LATELY, Percent, Uptime};
 
-use super::format::lasting;
+use super::format::format_duration;
 use crate::api::UptimeLately;
 
 /// The labels of the periods in [`LATELY`].
-pub(super) const SPANS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
+pub(super) const PERIOD_LABELS: [&str; LATELY.len()] = ["24 hours", "7 days", "30 days", "90 days"];
 /// The index of the period that lists show by default. In 30 days, a night's outage is still
 /// visible and a minute's does not dominate.
-pub(super) const LISTED: usize = 2;
+pub(super) const DEFAULT_PERIOD: usize = 2;
 /// Shown if nothing was observed.
 const NONE: &str = "–";
 
@@ -29,7 +29,7 @@ impl Figure {
     fn of((span, uptime): (&'static str, &Uptime)) -> Self {
         Self {
             span,
-            uptime: shown(uptime),
+            uptime: format_uptime(uptime),
             observed: uptime.coverage().filter(|share| *share < Percent::ALL),
             maintenance: maintenance(uptime.maintenance),
         }
@@ -53,24 +53,31 @@ impl Figure {
 /// The uptime for each period.
 pub(super) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
     let uptimes = uptimes.into_iter().flatten();
-    SPANS.into_iter().zip(uptimes).map(Figure::of).collect()
+    PERIOD_LABELS
+        .into_iter()
+        .zip(uptimes)
+        .map(Figure::of)
+        .collect()
 }
 
 /// The uptime in a row of a list.
-pub(super) struct Listed {
+pub(super) struct UptimeCell {
     pub(super) uptime: String,
     /// The tooltip, which lists all periods.
     pub(super) title: String,
 }
 
-impl Listed {
+impl UptimeCell {
     pub(super) fn of(uptimes: Option<&UptimeLately>) -> Self {
         let figures = figures(uptimes);
         let all = figures
             .iter()
             .map(|one| format!("{}: {}{}", one.span, one.uptime, one.note()));
         Self {
-            uptime: uptimes.map_or_else(|| NONE.to_owned(), |all| shown(&all[LISTED])),
+            uptime: uptimes.map_or_else(
+                || NONE.to_owned(),
+                |all| format_uptime(&all[DEFAULT_PERIOD]),
+            ),
             title: format!("Uptime in the last {}", all.collect::<Vec<_>>().join(", ")),
         }
     }
@@ -78,10 +85,10 @@ impl Listed {
 
 /// The time in maintenance windows, unless it is zero.
 pub(super) fn maintenance(length: Duration) -> Option<String> {
-    (!length.is_zero()).then(|| lasting(length))
+    (!length.is_zero()).then(|| format_duration(length))
 }
 
-fn shown(uptime: &Uptime) -> String {
+fn format_uptime(uptime: &Uptime) -> String {
     percentage(uptime.uptime())
 }
 
@@ -98,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_shows_thirty_days_and_tells_the_rest() {
+    fn a_list_shows_thirty_days_and_all_periods_in_the_tooltip() {
         let uptimes = LATELY.map(|(_, span)| Uptime {
             span: Span {
                 from: Time::EPOCH,
@@ -109,13 +116,13 @@ mod tests {
             maintenance: Duration::ZERO,
             outages: 1,
         });
-        let listed = Listed::of(Some(&uptimes));
+        let listed = UptimeCell::of(Some(&uptimes));
         assert_eq!(listed.uptime, "99.86%");
         assert_eq!(
             listed.title,
             "Uptime in the last 24 hours: 95.83%, 7 days: 99.40%, 30 days: 99.86%, \
              90 days: 99.90% (50.00% observed)"
         );
-        assert_eq!(Listed::of(None).uptime, "–");
+        assert_eq!(UptimeCell::of(None).uptime, "–");
     }
 }

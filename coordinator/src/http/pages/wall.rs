@@ -11,15 +11,15 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Region;
 use vigilmon_common::plural::counted;
 
-use super::format::When;
-use super::heartbeats::Why;
+use super::format::HtmlTime;
+use super::heartbeats::StatusReason;
 use super::history_bar::{HistoryBar, HistoryBars};
-use super::list::so_many;
+use super::list::count_phrase;
 use super::overview::rows::why;
-use super::overview::{OverviewQuery, WORDS, label, rank};
+use super::overview::{OverviewQuery, STATUSES, label, rank};
 use super::params::Params;
 use super::system_incidents::SystemIncidents;
-use super::{Frame, PageResult, Pages, Wanted};
+use super::{Frame, PageResult, Pages, RenderMode};
 use crate::api::{Resources, Viewer};
 
 mod board;
@@ -27,7 +27,7 @@ mod board;
 use board::{Entry, State, Tile};
 
 /// The state for each rank of the overview.
-const MONITOR_STATES: [State; WORDS.len()] = [
+const MONITOR_STATES: [State; STATUSES.len()] = [
     State::Down,
     State::Failing,
     State::Degraded,
@@ -42,8 +42,8 @@ struct Card {
     name: String,
     is_heartbeat: bool,
     state: State,
-    since: When,
-    reason: Option<Why>,
+    since: HtmlTime,
+    reason: Option<StatusReason>,
     bar: Option<HistoryBar>,
 }
 
@@ -76,7 +76,7 @@ impl Grid {
 struct WallPage {
     frame: Frame,
     query: OverviewQuery,
-    now: When,
+    now: HtmlTime,
     verdict: (State, String),
     counts: BTreeMap<State, usize>,
     system: SystemIncidents,
@@ -104,14 +104,14 @@ impl WallPage {
 pub(super) async fn page(
     AppState(pages): AppState<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "wall", "Wall display");
     let (query, system, now) = (
         OverviewQuery::read(&params).filters(),
         SystemIncidents::open(&ctx),
-        When::at(ctx.now()),
+        HtmlTime::at(ctx.now()),
     );
     let mut page = {
         let resources = ctx.resources();
@@ -122,7 +122,7 @@ pub(super) async fn page(
             name: entry.name.to_owned(),
             is_heartbeat: entry.is_heartbeat,
             state: entry.state,
-            since: When::ongoing(entry.since),
+            since: HtmlTime::ongoing(entry.since),
             reason: None,
             bar: None,
         };
@@ -141,7 +141,7 @@ pub(super) async fn page(
         }
     };
     add_details(&ctx, &mut page.cards).await?;
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 fn entries<'a>(
@@ -182,7 +182,7 @@ fn entries<'a>(
         })
     }));
     if let Some(status) = query.status {
-        entries.retain(|it| it.state.as_str() == WORDS[status]);
+        entries.retain(|it| it.state.as_str() == STATUSES[status]);
     }
     entries
 }
@@ -216,7 +216,7 @@ fn verdict(entries: &[Entry<'_>], is_filtered: bool) -> (State, String) {
     };
     let matching = if is_filtered { "matching " } else { "" };
     let subject = match (tally(false), tally(true)) {
-        ((0, _), (count, total)) => so_many(count, total, &format!("{matching}heartbeat")),
+        ((0, _), (count, total)) => count_phrase(count, total, &format!("{matching}heartbeat")),
         ((monitors, _), (heartbeats @ 1.., _)) if worst.is_problem() => {
             format!(
                 "{} and {} are",
@@ -224,7 +224,7 @@ fn verdict(entries: &[Entry<'_>], is_filtered: bool) -> (State, String) {
                 counted(heartbeats, "heartbeat")
             )
         }
-        ((count, total), _) => so_many(count, total, &format!("{matching}monitor")),
+        ((count, total), _) => count_phrase(count, total, &format!("{matching}monitor")),
     };
     let state = match worst {
         State::Failing => "failing in some regions",
@@ -249,13 +249,13 @@ async fn add_details(ctx: &Viewer, cards: &mut [Card]) -> crate::api::Result<()>
     let region_name = |region: &Region| resources.display_name(region);
     for card in cards {
         if let Some(view) = views.get(&card.id) {
-            card.reason = Some(Why {
+            card.reason = Some(StatusReason {
                 text: why(view, &region_name),
                 at: None,
             });
             card.bar = Some(bars.take(card.id));
         } else {
-            card.reason = heartbeat_views.get(&card.id).and_then(Why::of);
+            card.reason = heartbeat_views.get(&card.id).and_then(StatusReason::of);
         }
     }
     Ok(())

@@ -16,7 +16,7 @@ use vigilmon_common::heartbeat::BODY_KEPT_MAX;
 
 /// The time allowed for the body after the headers. A ping can delay a heartbeat deadline by this
 /// long.
-pub(super) const BODY_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The connection is closed after this many bytes. The limit is high, because some clients read the
 /// response only after sending everything.
 pub(super) const BODY_READ_MAX: u64 = 16 << 20;
@@ -26,17 +26,17 @@ pub(super) const BODY_READ_MAX: u64 = 16 << 20;
 pub(super) const REPORT_MAX: usize = 64 << 10;
 
 #[derive(Debug, Default, Eq, PartialEq)]
-pub(super) struct Read {
+pub(super) struct ReceivedBody {
     /// The first [`REPORT_MAX`] bytes, followed by the last [`BODY_KEPT_MAX`] bytes of the rest.
     pub(super) held: Bytes,
     /// The number of bytes read.
     pub(super) size: u64,
     /// Whether the body was read to its end.
-    pub(super) whole: bool,
+    pub(super) is_complete: bool,
 }
 
 /// Reads a body until it ends, a limit is reached, or `ended` resolves and no data is ready.
-pub(super) async fn read<B>(body: B, ended: impl Future<Output = ()>) -> Read
+pub(super) async fn read<B>(body: B, ended: impl Future<Output = ()>) -> ReceivedBody
 where
     B: Body<Data = Bytes> + Unpin,
 {
@@ -47,26 +47,26 @@ where
         end.extend(&rest[rest.len().saturating_sub(BODY_KEPT_MAX)..]);
         end.drain(..end.len().saturating_sub(BODY_KEPT_MAX));
     };
-    let (size, is_complete) = parts(body, ended, keep).await;
+    let (size, is_complete) = read_chunks(body, ended, keep).await;
     start.extend(end);
-    Read {
+    ReceivedBody {
         held: start.into(),
         size,
-        whole: is_complete,
+        is_complete,
     }
 }
 
 /// Discards a body within the same limits. Returns whether its end was reached.
-pub(super) async fn let_go<B>(body: B, ended: impl Future<Output = ()>) -> bool
+pub(super) async fn drain<B>(body: B, ended: impl Future<Output = ()>) -> bool
 where
     B: Body<Data = Bytes> + Unpin,
 {
-    let (_, is_complete) = parts(body, ended, |_| {}).await;
+    let (_, is_complete) = read_chunks(body, ended, |_| {}).await;
     is_complete
 }
 
 /// Passes each chunk to the callback. Returns the number of bytes and whether the end was reached.
-async fn parts<B>(
+async fn read_chunks<B>(
     mut body: B,
     ended: impl Future<Output = ()>,
     mut hand_on: impl FnMut(&[u8]),
@@ -77,7 +77,7 @@ where
     if body.is_end_stream() {
         return (0, true);
     }
-    let (ended, deadline) = (pin!(ended), pin!(sleep(BODY_WITHIN)));
+    let (ended, deadline) = (pin!(ended), pin!(sleep(BODY_TIMEOUT)));
     let mut stop = select(ended, deadline);
     let mut size = 0;
     let is_complete = loop {
@@ -122,7 +122,7 @@ mod tests {
     async fn both_ends_are_held_and_every_byte_is_counted() {
         let empty = http_body_util::Empty::<Bytes>::new();
         let nothing = read(empty, pending()).await;
-        assert_eq!((nothing.size, nothing.whole), (0, true));
+        assert_eq!((nothing.size, nothing.is_complete), (0, true));
         let parts = stream::iter([
             frame(vec![1; REPORT_MAX - 1]),
             frame(vec![2; 25_000]),
@@ -130,7 +130,7 @@ mod tests {
         ]);
         let long = read(StreamBody::new(parts), pending()).await;
         assert_eq!(
-            (long.held.len(), long.size, long.whole),
+            (long.held.len(), long.size, long.is_complete),
             (REPORT_MAX + BODY_KEPT_MAX, 90_537, true)
         );
         assert_eq!(long.held[REPORT_MAX - 2..REPORT_MAX], [1, 2]);
@@ -138,30 +138,30 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_without_end_is_let_go() {
+    async fn an_endless_body_is_abandoned() {
         let parts =
             stream::repeat_with(|| Ok::<_, Infallible>(Frame::data(vec![0; 1 << 20].into())));
         let endless = read(StreamBody::new(parts.clone()), pending()).await;
-        assert!(!endless.whole && endless.size <= BODY_READ_MAX + (1 << 20));
-        assert!(!let_go(StreamBody::new(parts), pending()).await);
+        assert!(!endless.is_complete && endless.size <= BODY_READ_MAX + (1 << 20));
+        assert!(!drain(StreamBody::new(parts), pending()).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_that_stops_in_the_middle_is_what_came() {
+    async fn a_stalled_body_returns_what_was_received() {
         let half = || stream::iter([frame(b"half".to_vec())]);
         let slow = || StreamBody::new(half().chain(stream::pending()));
         let early = timeout(
-            BODY_WITHIN - Duration::from_millis(1),
+            BODY_TIMEOUT - Duration::from_millis(1),
             read(slow(), pending()),
         );
         assert!(early.await.is_err(), "more may come");
-        let late = timeout(BODY_WITHIN * 2, read(slow(), pending())).await;
+        let late = timeout(BODY_TIMEOUT * 2, read(slow(), pending())).await;
         let ended = read(slow(), ready(())).now_or_never();
         let cut = StreamBody::new(half().chain(stream::iter([Err("gone")])));
         let cut = read(cut, pending()).await;
         for read in [late.expect("in time"), ended.expect("at once"), cut] {
             assert_eq!(
-                (&*read.held, read.size, read.whole),
+                (&*read.held, read.size, read.is_complete),
                 (&b"half"[..], 4, false)
             );
         }

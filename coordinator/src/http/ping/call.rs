@@ -24,9 +24,9 @@ const KEY_PREFIX: &str = "pk_";
 
 /// The parsed path of a ping URL.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Call<'a> {
-    pub(super) whose: Whose<'a>,
-    pub(super) ending: Ending,
+pub(super) struct PingPath<'a> {
+    pub(super) heartbeat: HeartbeatRef<'a>,
+    pub(super) suffix: Suffix,
     /// Whether the job was written for Uptime Kuma, and gets its rules and responses. Jobs that use a
     /// generated token at `/api/push` rely on Vigilmon's own. Kuma generates no tokens of that length.
     pub(super) is_kuma: bool,
@@ -34,7 +34,7 @@ pub(super) struct Call<'a> {
 
 /// How the path identifies its heartbeat.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Whose<'a> {
+pub(super) enum HeartbeatRef<'a> {
     Token(Cow<'a, str>),
     /// A project's ping key and a heartbeat's slug.
     Slug {
@@ -42,23 +42,23 @@ pub(super) enum Whose<'a> {
         slug: Cow<'a, str>,
     },
     /// The token is malformed, or a segment is missing.
-    Nobody,
+    Invalid,
 }
 
 /// The optional signal at the end of the path.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Ending {
+pub(super) enum Suffix {
     /// The query or the body may set the signal. The default is success.
-    Silent,
+    Absent,
     /// Overrides the query and the body.
-    Says(Signal),
+    Signal(Signal),
     /// Not a valid signal.
     Malformed,
 }
 
-impl<'a> Call<'a> {
+impl<'a> PingPath<'a> {
     /// `None` if the path is not a ping URL.
-    pub(super) fn read(path: &'a str) -> Option<Self> {
+    pub(super) fn parse(path: &'a str) -> Option<Self> {
         let mut parts = path.split('/').filter(|part| !part.is_empty());
         let first = parts.next()?;
         let is_push = first == "api"
@@ -89,32 +89,32 @@ impl<'a> Call<'a> {
             && token
                 .as_ref()
                 .is_some_and(|it| it.len() != GENERATED_TOKEN_LEN);
-        let heartbeat = token.map_or(Whose::Nobody, Whose::Token);
+        let heartbeat = token.map_or(HeartbeatRef::Invalid, HeartbeatRef::Token);
         Self {
-            whose: heartbeat,
+            heartbeat,
             is_kuma,
-            ending: Ending::read(parts),
+            suffix: Suffix::read(parts),
         }
     }
 
     fn by_slug(mut parts: impl Iterator<Item = Cow<'a, str>>) -> Self {
         let heartbeat = match (parts.next(), parts.next()) {
-            (Some(key), Some(slug)) => Whose::Slug { key, slug },
-            _ => Whose::Nobody,
+            (Some(key), Some(slug)) => HeartbeatRef::Slug { key, slug },
+            _ => HeartbeatRef::Invalid,
         };
         Self {
-            whose: heartbeat,
+            heartbeat,
             is_kuma: false,
-            ending: Ending::read(parts),
+            suffix: Suffix::read(parts),
         }
     }
 }
 
-impl Ending {
+impl Suffix {
     fn read<'a>(mut parts: impl Iterator<Item = Cow<'a, str>>) -> Self {
         match (parts.next(), parts.next()) {
-            (None, _) => Self::Silent,
-            (Some(part), None) => Signal::of_path(&part).map_or(Self::Malformed, Self::Says),
+            (None, _) => Self::Absent,
+            (Some(part), None) => Signal::of_path(&part).map_or(Self::Malformed, Self::Signal),
             (Some(_), Some(_)) => Self::Malformed,
         }
     }
@@ -129,7 +129,7 @@ fn clean(part: &str) -> Cow<'_, str> {
 }
 
 /// Whether the query requests that a missing heartbeat be created.
-pub(super) fn asks_to_create(query: &str) -> bool {
+pub(super) fn has_create_flag(query: &str) -> bool {
     query.split('&').any(|pair| pair == "create=1")
 }
 
@@ -142,31 +142,31 @@ mod tests {
     const TOKEN: &str = "abcdefghijklmnopqrstuv";
 
     #[track_caller]
-    fn ending(path: &str) -> Ending {
-        let call = Call::read(path).unwrap();
-        assert_eq!(call.whose, Whose::Token(TOKEN.into()), "{path}");
-        call.ending
+    fn ending(path: &str) -> Suffix {
+        let call = PingPath::parse(path).unwrap();
+        assert_eq!(call.heartbeat, HeartbeatRef::Token(TOKEN.into()), "{path}");
+        call.suffix
     }
 
-    fn by_slug(slug: &str) -> Whose<'_> {
-        Whose::Slug {
+    fn by_slug(slug: &str) -> HeartbeatRef<'_> {
+        HeartbeatRef::Slug {
             key: "pk_1".into(),
             slug: slug.into(),
         }
     }
 
     #[test]
-    fn every_form_of_a_ping_url_is_read() {
+    fn every_ping_url_format_is_parsed() {
         for before in ["/ping", "/api/heartbeat", "/api/heartbeats", "/api/push"] {
             for after in ["", "/"] {
                 assert!(is_served(before), "below the path of a public URL too");
                 let read = |part: &str| ending(&format!("{before}/{TOKEN}{part}{after}"));
-                assert_eq!(read(""), Ending::Silent);
-                assert_eq!(read("/start"), Ending::Says(Signal::Start));
-                assert_eq!(read("/fail"), Ending::Says(Signal::Fail));
-                assert_eq!(read("/log"), Ending::Says(Signal::Log));
-                assert_eq!(read("/0"), Ending::Says(Signal::Exit(0)));
-                assert_eq!(read("/255"), Ending::Says(Signal::Exit(255)));
+                assert_eq!(read(""), Suffix::Absent);
+                assert_eq!(read("/start"), Suffix::Signal(Signal::Start));
+                assert_eq!(read("/fail"), Suffix::Signal(Signal::Fail));
+                assert_eq!(read("/log"), Suffix::Signal(Signal::Log));
+                assert_eq!(read("/0"), Suffix::Signal(Signal::Exit(0)));
+                assert_eq!(read("/255"), Suffix::Signal(Signal::Exit(255)));
             }
         }
         for path in [
@@ -174,17 +174,17 @@ mod tests {
             "/p/pk_1/nightly-cleanup/start",
         ] {
             assert!(is_served(path), "below the path of a public URL too");
-            let call = Call::read(path).unwrap();
-            let start = Ending::Says(Signal::Start);
+            let call = PingPath::parse(path).unwrap();
+            let start = Suffix::Signal(Signal::Start);
             assert_eq!(
-                (call.whose, call.ending),
+                (call.heartbeat, call.suffix),
                 (by_slug("nightly-cleanup"), start)
             );
         }
     }
 
     #[test]
-    fn what_came_along_when_a_url_was_put_together_or_pasted_loses_no_ping() {
+    fn empty_segments_and_paste_artifacts_are_ignored() {
         for path in [
             "//ping/TOKEN",
             "/ping//TOKEN",
@@ -201,7 +201,7 @@ mod tests {
         ] {
             assert_eq!(
                 ending(&path.replace("TOKEN", TOKEN)),
-                Ending::Silent,
+                Suffix::Absent,
                 "{path}"
             );
         }
@@ -210,7 +210,7 @@ mod tests {
             "/ping/TOKEN%0D/start%0D",
             "/ping/TOKEN/start//",
         ] {
-            let start = Ending::Says(Signal::Start);
+            let start = Suffix::Signal(Signal::Start);
             assert_eq!(ending(&path.replace("TOKEN", TOKEN)), start, "{path}");
         }
         for path in [
@@ -219,12 +219,12 @@ mod tests {
             "/ping/s/pk_1/störung",
             "/ping/s/pk_1/sto%CC%88rung/start",
         ] {
-            let heartbeat = Call::read(path).unwrap().whose;
+            let heartbeat = PingPath::parse(path).unwrap().heartbeat;
             assert_eq!(heartbeat, by_slug("störung"), "{path}");
         }
         for path in ["//ping//s//pk_1//nightly%0D", "/ping/s/%22pk_1/nightly%22/"] {
             assert_eq!(
-                Call::read(path).unwrap().whose,
+                PingPath::parse(path).unwrap().heartbeat,
                 by_slug("nightly"),
                 "{path}"
             );
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn what_means_nothing_is_told_from_what_is_no_ping() {
+    fn malformed_ping_urls_are_distinguished_from_other_paths() {
         for path in [
             "/",
             "//",
@@ -244,7 +244,7 @@ mod tests {
             "/s/ping",
             "/p/page",
         ] {
-            assert_eq!(Call::read(path), None, "{path}");
+            assert_eq!(PingPath::parse(path), None, "{path}");
         }
         for path in [
             "/ping/",
@@ -257,13 +257,13 @@ mod tests {
             "/ping/abcdefghijklmnopqrstu%2F",
             "/api/heartbeat/s/pk_1/nightly",
         ] {
-            let call = Call::read(path).unwrap();
-            assert_eq!(call.whose, Whose::Nobody, "{path}");
+            let call = PingPath::parse(path).unwrap();
+            assert_eq!(call.heartbeat, HeartbeatRef::Invalid, "{path}");
         }
         for part in ["/done", "/256", "/start/start", "/-1"] {
             assert_eq!(
                 ending(&format!("/ping/{TOKEN}{part}")),
-                Ending::Malformed,
+                Suffix::Malformed,
                 "{part}"
             );
         }

@@ -32,7 +32,7 @@ impl Activity {
     }
 
     /// Records activity at the current time.
-    pub(super) fn step(&self) {
+    pub(super) fn touch(&self) {
         let after = self.0.accepted.elapsed().as_millis();
         let after = u64::try_from(after).unwrap_or(u64::MAX).max(1);
         self.0.last.store(after, Ordering::Relaxed);
@@ -42,12 +42,12 @@ impl Activity {
         self.0.accepted
     }
 
-    pub(super) fn is_any(&self) -> bool {
+    pub(super) fn had_request(&self) -> bool {
         self.0.last.load(Ordering::Relaxed) > 0
     }
 
     /// Waits until there has been no activity for `duration`.
-    pub(super) async fn quiet(&self, duration: Duration) {
+    pub(super) async fn inactive_for(&self, duration: Duration) {
         loop {
             let last = Duration::from_millis(self.0.last.load(Ordering::Relaxed));
             let until = self.0.accepted + last + duration;
@@ -80,7 +80,7 @@ impl<B: Body + Unpin> Body for TrackedBody<B> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(context));
-        self.activity.step();
+        self.activity.touch();
         Poll::Ready(frame)
     }
 
@@ -95,6 +95,6 @@ impl<B: Body + Unpin> Body for TrackedBody<B> {
 
 impl<B> Drop for TrackedBody<B> {
     fn drop(&mut self) {
-        self.activity.step();
+        self.activity.touch();
     }
 }

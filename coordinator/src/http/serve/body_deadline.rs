@@ -11,15 +11,15 @@ use prometheus_client::metrics::counter::Counter;
 use tokio::time::{Instant, Sleep, sleep_until};
 use vigilmon_runtime::clock::by_timers;
 
-use super::BODY_WITHIN;
+use super::BODY_TIMEOUT;
 
 pub(super) struct BodyDeadline {
     inner: Incoming,
     until: Instant,
     /// Created lazily, because most bodies are available immediately.
-    alarm: Option<Pin<Box<Sleep>>>,
+    timer: Option<Pin<Box<Sleep>>>,
     /// Counts the bodies that timed out.
-    late: Counter,
+    timeouts: Counter,
 }
 
 impl BodyDeadline {
@@ -27,14 +27,14 @@ impl BodyDeadline {
     pub(super) fn new(inner: Incoming, timeouts: Counter) -> Self {
         Self {
             inner,
-            until: by_timers() + BODY_WITHIN,
-            alarm: None,
-            late: timeouts,
+            until: by_timers() + BODY_TIMEOUT,
+            timer: None,
+            timeouts,
         }
     }
 
     fn cut_off(&self) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
-        self.late.inc();
+        self.timeouts.inc();
         Poll::Ready(Some(Err(io::ErrorKind::TimedOut.into())))
     }
 }
@@ -55,7 +55,7 @@ impl Body for BodyDeadline {
         }
         let until = self.until;
         let timer = self
-            .alarm
+            .timer
             .get_or_insert_with(|| Box::pin(sleep_until(until)));
         ready!(timer.as_mut().poll(context));
         self.cut_off()

@@ -20,12 +20,12 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use vigilmon_runtime::clock::by_timers;
 
 use super::activity::Activity;
-use super::{HEAD_WITHIN, IDLE_MAX};
+use super::{HEADER_TIMEOUT, IDLE_MAX};
 use crate::metrics::HttpMetrics;
 
 /// The in-flight pings of a connection.
 #[derive(Clone, Default)]
-pub(in crate::http) struct UnderWay(Arc<Inner>);
+pub(in crate::http) struct ActivePings(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
@@ -34,9 +34,9 @@ struct Inner {
 }
 
 /// A guard that marks one ping as in flight.
-pub(in crate::http) struct Ping(UnderWay);
+pub(in crate::http) struct Ping(ActivePings);
 
-impl UnderWay {
+impl ActivePings {
     /// Registers a ping whose headers were read.
     pub(in crate::http) fn begin(&self) -> Ping {
         self.0.pings.fetch_add(1, Ordering::Relaxed);
@@ -63,56 +63,59 @@ impl Drop for Ping {
 
 pub(super) struct PingConnection<S> {
     inner: S,
-    under_way: UnderWay,
+    active_pings: ActivePings,
     activity: Activity,
     counters: Arc<HttpMetrics>,
     /// When a byte was last read or written.
     last: Instant,
     /// Fires no later than the current deadline.
-    alarm: Pin<Box<Sleep>>,
+    timer: Pin<Box<Sleep>>,
 }
 
 impl<S> PingConnection<S> {
     pub(super) fn new(
         inner: S,
-        active_pings: UnderWay,
+        active_pings: ActivePings,
         (activity, counters): (Activity, Arc<HttpMetrics>),
     ) -> Self {
         let accepted = activity.accepted();
         Self {
             inner,
-            under_way: active_pings,
+            active_pings,
             activity,
             counters,
             last: accepted,
-            alarm: Box::pin(sleep_until(accepted + HEAD_WITHIN)),
+            timer: Box::pin(sleep_until(accepted + HEADER_TIMEOUT)),
         }
     }
 
     /// Polls the timeout while the stream is pending.
-    fn poll_late(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
+    fn poll_timeout(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
         loop {
-            let (until, counter) = match self.activity.is_any() {
+            let (until, counter) = match self.activity.had_request() {
                 true => (self.last + IDLE_MAX, &self.counters.silent),
-                false => (self.activity.accepted() + HEAD_WITHIN, &self.counters.late),
+                false => (
+                    self.activity.accepted() + HEADER_TIMEOUT,
+                    &self.counters.late,
+                ),
             };
             if until <= by_timers() {
                 counter.inc();
                 return Poll::Ready(io::ErrorKind::TimedOut.into());
             }
-            ready!(self.alarm.as_mut().poll(context));
-            self.alarm.as_mut().reset(until);
+            ready!(self.timer.as_mut().poll(context));
+            self.timer.as_mut().reset(until);
         }
     }
 
     /// Returns the result of a write, or a timeout error if it has been pending for too long.
-    fn in_time<T>(
+    fn with_timeout<T>(
         &mut self,
         result: Poll<io::Result<T>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
         if result.is_pending() {
-            return self.poll_late(context).map(Err);
+            return self.poll_timeout(context).map(Err);
         }
         result
     }
@@ -126,7 +129,7 @@ impl<S> PingConnection<S> {
         if matches!(result, Poll::Ready(Ok(1..))) {
             self.last = by_timers();
         }
-        self.in_time(result, context)
+        self.with_timeout(result, context)
     }
 }
 
@@ -138,14 +141,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for PingConnection<S> {
     ) -> Poll<io::Result<()>> {
         let before = into.filled().len();
         let Poll::Ready(read) = Pin::new(&mut self.inner).poll_read(context, into) else {
-            return self.poll_late(context).map(Err);
+            return self.poll_timeout(context).map(Err);
         };
         if into.filled().len() > before {
             self.last = by_timers();
         }
         let ended = read.is_err() || (into.filled().len() == before && into.remaining() > 0);
-        if ended && self.under_way.is_any() {
-            self.under_way.0.ended.notify_one();
+        if ended && self.active_pings.is_any() {
+            self.active_pings.0.ended.notify_one();
             // The reading task also produces the response. It is woken then, and reads again.
             return Poll::Pending;
         }
@@ -165,12 +168,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for PingConnection<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let result = Pin::new(&mut self.inner).poll_flush(context);
-        self.in_time(result, context)
+        self.with_timeout(result, context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let result = Pin::new(&mut self.inner).poll_shutdown(context);
-        self.in_time(result, context)
+        self.with_timeout(result, context)
     }
 
     fn poll_write_vectored(
@@ -195,8 +198,8 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_end_is_heard_when_no_ping_is_under_way() {
-        let active_pings = UnderWay::default();
+    async fn eof_is_deferred_until_no_ping_is_in_flight() {
+        let active_pings = ActivePings::default();
         let patience = (Activity::new(), Arc::default());
         let mut connection = PingConnection::new(&b"ab"[..], active_pings.clone(), patience);
         let mut two = [0; 2];

@@ -112,13 +112,13 @@ async fn a_request_is_answered_and_its_peer_is_known() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_on_which_no_head_comes_ends() {
+async fn a_connection_without_request_headers_times_out() {
     let scene = Scene::start().await;
     for beginning in [&b""[..], b"PRI * HT", b"GET / HT", TWO] {
         let mut stream = scene.connect().await;
         stream.write_all(beginning).await.unwrap();
         let mut rest = Vec::new();
-        let read = timeout(HEAD_WITHIN * 2, stream.read_to_end(&mut rest)).await;
+        let read = timeout(HEADER_TIMEOUT * 2, stream.read_to_end(&mut rest)).await;
         assert!(read.is_ok(), "{beginning:?}");
     }
     scene.stop().await;
@@ -131,7 +131,7 @@ async fn kept_trickling(mut stream: TcpStream, beginning: &str) -> (Duration, St
     let (mut reader, mut writer) = stream.split();
     let trickle = async {
         loop {
-            sleep(HEAD_WITHIN / 3).await;
+            sleep(HEADER_TIMEOUT / 3).await;
             if writer.write_all(b"x").await.is_err() {
                 std::future::pending::<()>().await;
             }
@@ -147,30 +147,36 @@ async fn kept_trickling(mut stream: TcpStream, beginning: &str) -> (Duration, St
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_trickles_is_not_silent_and_has_its_place_no_longer_all_the_same() {
+async fn trickling_bytes_does_not_extend_the_timeout() {
     let scene = Scene::start().await;
     let first = scene.connect().await;
     let (head, text) = kept_trickling(first, "GET / HTTP/1.1\r\nhost: x\r\nfill: ").await;
-    assert!(head <= HEAD_WITHIN + HEAD_WITHIN / 3, "{head:?}: {text}");
+    assert!(
+        head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
+        "{head:?}: {text}"
+    );
     assert_eq!(scene.counters.late.get(), 1);
 
     let mut next = scene.connect().await;
     next.write_all(GET).await.unwrap();
     answer(&mut next).await;
     let (head, text) = kept_trickling(next, "GET / HTTP/1.1\r\nfill: ").await;
-    assert!(head <= HEAD_WITHIN + HEAD_WITHIN / 3, "{head:?}: {text}");
+    assert!(
+        head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
+        "{head:?}: {text}"
+    );
     assert_eq!(scene.counters.late.get(), 2);
 
     let form = "POST /form HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
     let (body, text) = kept_trickling(scene.connect().await, form).await;
-    assert!(body >= BODY_WITHIN, "{body:?}: {text}");
-    assert!(body <= BODY_WITHIN + HEAD_WITHIN, "{body:?}: {text}");
+    assert!(body >= BODY_TIMEOUT, "{body:?}: {text}");
+    assert!(body <= BODY_TIMEOUT + HEADER_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 400"), "{text}");
     assert_eq!(scene.counters.late_bodies.get(), 1);
 
     let unread = "POST /live HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
     let (body, text) = kept_trickling(scene.connect().await, unread).await;
-    assert!(body <= BODY_WITHIN, "{body:?}: {text}");
+    assert!(body <= BODY_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 405"), "{text}");
     let open = || scene.counters.connections.get() > 0;
     while open() {
@@ -180,19 +186,19 @@ async fn who_trickles_is_not_silent_and_has_its_place_no_longer_all_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_may_come_as_long_as_a_head_may_take_after_each_other() {
+async fn requests_may_be_up_to_the_header_timeout_apart() {
     let scene = Scene::start().await;
     let mut stream = scene.connect().await;
     for _ in 0..20 {
         stream.write_all(GET).await.unwrap();
         answer(&mut stream).await;
-        sleep(HEAD_WITHIN * 9 / 10).await;
+        sleep(HEADER_TIMEOUT * 9 / 10).await;
     }
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_nobody_reads_ends() {
+async fn an_unread_response_times_out() {
     let scene = Scene::start().await;
     let mut stream = scene.connect().await;
     let large = b"GET /large HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
@@ -210,7 +216,7 @@ async fn an_answer_that_nobody_reads_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_that_is_open_stays_open() {
+async fn an_event_stream_does_not_time_out() {
     let scene = Scene::start().await;
     let live = b"GET /live HTTP/1.1\r\nhost: x\r\n\r\n";
     let mut stream = scene.connect().await;
@@ -224,19 +230,28 @@ async fn a_page_that_is_open_stays_open() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_only_says_to_be_there_is_not_kept() {
+async fn a_connection_with_only_keepalives_is_closed() {
     let scene = Scene::start().await;
     let none = kept(scene.connect().await, &[TWO]).await;
-    assert!(none >= HEAD_WITHIN && none < HEAD_WITHIN * 2, "{none:?}");
+    assert!(
+        none >= HEADER_TIMEOUT && none < HEADER_TIMEOUT * 2,
+        "{none:?}"
+    );
     let one = kept(scene.connect().await, &[TWO, TWO_GET]).await;
-    assert!(one >= QUIET_MAX && one < QUIET_MAX + HEAD_WITHIN, "{one:?}");
+    assert!(
+        one >= INACTIVITY_TIMEOUT && one < INACTIVITY_TIMEOUT + HEADER_TIMEOUT,
+        "{one:?}"
+    );
     let shut = kept(scene.connect().await, &[TWO_SHUT, TWO_GET]).await;
-    assert!(shut >= QUIET_MAX && shut <= QUIET_MAX * 3, "{shut:?}");
+    assert!(
+        shut >= INACTIVITY_TIMEOUT && shut <= INACTIVITY_TIMEOUT * 3,
+        "{shut:?}"
+    );
     scene.stop().await;
 }
 
 #[tokio::test]
-async fn heads_are_as_long_as_documented() {
+async fn header_size_limits_match_the_documentation() {
     let scene = Scene::start().await;
     let head = |long: usize| {
         let mut head = b"GET / HTTP/1.1\r\nhost: x\r\nfill: ".to_vec();
@@ -258,7 +273,7 @@ async fn heads_are_as_long_as_documented() {
 }
 
 #[test]
-fn the_path_of_the_public_url_is_cut_off_and_the_query_stays() {
+fn the_base_path_is_stripped_and_the_query_is_kept() {
     let base = BasePath::parse("/status/").unwrap();
     let cut = |uri: &str| without_base(&uri.parse().unwrap(), &base).map(|uri| uri.to_string());
     assert_eq!(

@@ -18,13 +18,13 @@ use vigilmon_runtime::random;
 
 use super::document::Document;
 use super::view::View;
-use super::visit::Place;
+use super::visit::Mount;
 use super::{PublicPages, badge, feed, page};
 use crate::api::access::status_page::{PublicPage, Standing};
 use crate::texts::Texts;
 
 /// How stale time-dependent values, such as today's uptime, may be.
-const FRESH: Duration = Duration::from_secs(60);
+const MAX_AGE: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
     rendered: Mutex<HashMap<StatusPageId, Arc<Rendered>>>,
@@ -80,7 +80,7 @@ impl PublicPages {
         let last = all.get(&id).filter(|last| Arc::ptr_eq(&last.one, public));
         let last = last.filter(|last| last.expires_at.is_none_or(|at| wall_time < at));
         let is_fresh = |last: &&Arc<Rendered>| {
-            now.saturating_sub(last.at) < FRESH && last.maintenance_version == maintenance_version
+            now.saturating_sub(last.at) < MAX_AGE && last.maintenance_version == maintenance_version
         };
         if let Some(last) = last.filter(is_fresh)
             && last.seen.load(Ordering::Relaxed) == change
@@ -126,10 +126,10 @@ impl PublicPages {
 }
 
 impl Rendered {
-    pub(super) fn html(&self, place: Place) -> Option<&Document> {
+    pub(super) fn html(&self, place: Mount) -> Option<&Document> {
         let below = match place {
-            Place::Below => format!("{}/", self.one.page.slug),
-            Place::OwnHost => String::new(),
+            Mount::Path => format!("{}/", self.one.page.slug),
+            Mount::CustomDomain => String::new(),
         };
         let render = || page::page(&self.one, &self.view, &below, &self.mark);
         self.html[place as usize].get_or_init(render).as_ref()

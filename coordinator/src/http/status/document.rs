@@ -19,7 +19,7 @@ pub(super) const CACHING: HeaderValue = HeaderValue::from_static("public, max-ag
 pub(super) struct Document {
     kind: &'static str,
     text: Bytes,
-    packed: Bytes,
+    gzipped: Bytes,
     tag: HeaderValue,
     /// Additional response headers.
     pub(super) headers: HeaderMap,
@@ -35,7 +35,7 @@ impl Document {
             .and_then(|()| gzipped.finish());
         Self {
             kind,
-            packed: gzipped.unwrap_or_default().into(),
+            gzipped: gzipped.unwrap_or_default().into(),
             text: text.into(),
             tag: HeaderValue::from_str(&tag).expect("it has hexadecimal digits only"),
             headers: HeaderMap::new(),
@@ -48,7 +48,7 @@ impl Document {
         Self::new(kind, text.replace(is_forbidden, "\u{fffd}"))
     }
 
-    pub(super) fn answer(&self, request_headers: &HeaderMap) -> Response {
+    pub(super) fn respond(&self, request_headers: &HeaderMap) -> Response {
         let known = request_headers.get_all(IF_NONE_MATCH).iter();
         let mut known = known
             .filter_map(|tags| tags.to_str().ok())
@@ -57,7 +57,7 @@ impl Document {
         let own = opaque(self.tag.to_str().unwrap_or_default());
         let mut response = match known.any(|tag| opaque(tag) == own) {
             true => StatusCode::NOT_MODIFIED.into_response(),
-            false => self.whole(takes_gzip(request_headers)),
+            false => self.whole(accepts_gzip(request_headers)),
         };
         let headers = response.headers_mut();
         headers.insert(ETAG, self.tag.clone());
@@ -69,14 +69,14 @@ impl Document {
 
     fn whole(&self, gzipped: bool) -> Response {
         let kind = [(CONTENT_TYPE, self.kind)];
-        match gzipped && !self.packed.is_empty() {
-            true => (kind, [(CONTENT_ENCODING, "gzip")], self.packed.clone()).into_response(),
+        match gzipped && !self.gzipped.is_empty() {
+            true => (kind, [(CONTENT_ENCODING, "gzip")], self.gzipped.clone()).into_response(),
             false => (kind, self.text.clone()).into_response(),
         }
     }
 }
 
-fn takes_gzip(request_headers: &HeaderMap) -> bool {
+fn accepts_gzip(request_headers: &HeaderMap) -> bool {
     let values = request_headers.get_all(ACCEPT_ENCODING).iter();
     let mut codings = values
         .filter_map(|codings| codings.to_str().ok())
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_gzip_gets_it() {
+    fn gzip_is_served_if_accepted() {
         let document = Document::new("text/plain", "a".repeat(1000));
         for (values, gzipped) in [
             ("gzip, deflate, br", true),
@@ -105,23 +105,23 @@ mod tests {
             ("gzip;q=0", false),
             ("identity", false),
         ] {
-            let answer = document.answer(&asked(ACCEPT_ENCODING, values));
+            let answer = document.respond(&asked(ACCEPT_ENCODING, values));
             let is_packed = answer.headers().contains_key(CONTENT_ENCODING);
             assert_eq!(is_packed, gzipped, "{values}");
         }
     }
 
     #[test]
-    fn who_has_it_is_told_so() {
+    fn a_matching_etag_returns_not_modified() {
         let document = Document::new("text/plain", "a".to_owned());
         let tag = document.tag.to_str().unwrap();
         let plain = tag.trim_start_matches("W/");
         for known in [tag, plain, &format!("\"x\", {tag}")] {
-            let answer = document.answer(&asked(IF_NONE_MATCH, known));
+            let answer = document.respond(&asked(IF_NONE_MATCH, known));
             assert_eq!(answer.status(), StatusCode::NOT_MODIFIED, "{known}");
             assert_eq!(answer.headers()[CACHE_CONTROL], CACHING);
         }
-        let answer = document.answer(&asked(IF_NONE_MATCH, "\"x\""));
+        let answer = document.respond(&asked(IF_NONE_MATCH, "\"x\""));
         assert_eq!(answer.status(), StatusCode::OK);
     }
 

@@ -47,7 +47,10 @@ struct Item {
 pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Document> {
     let page = &public.page;
     let texts = Texts::of(page.language);
-    let posts = public.posts.iter().map(|post| of_post(post, texts, page.id));
+    let posts = public
+        .posts
+        .iter()
+        .map(|post| of_post(post, texts, page.id));
     // A monitor that is listed twice would otherwise produce duplicate IDs.
     let mut seen = HashSet::new();
     let outages = view
@@ -66,7 +69,7 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
         lang: page.language.as_str(),
         id: format!("urn:uuid:{}", page.id),
         url,
-        own: below(url, "feed.atom"),
+        own: join_url(url, "feed.atom"),
         title: &page.title,
         updated: newest.to_rfc3339(),
         items,
@@ -122,7 +125,7 @@ fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     announced.chain(completed).collect()
 }
 
-fn below(url: &str, path: &str) -> String {
+fn join_url(url: &str, path: &str) -> String {
     format!("{}/{path}", url.trim_end_matches('/'))
 }
 
@@ -186,13 +189,13 @@ fn downtime_before(period: &OutagePeriod, earlier: &[OutagePeriod]) -> Duration 
 struct Summary<'a> {
     title: &'a str,
     status: &'static str,
-    entries: Vec<EntryOf<'a>>,
-    posts: Vec<PostOf<'a>>,
-    maintenance: Vec<WindowOf<'a>>,
+    entries: Vec<EntryJson<'a>>,
+    posts: Vec<PostJson<'a>>,
+    maintenance: Vec<WindowJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct WindowOf<'a> {
+struct WindowJson<'a> {
     id: String,
     status: &'static str,
     starts_at: Time,
@@ -202,7 +205,7 @@ struct WindowOf<'a> {
 }
 
 #[derive(Serialize)]
-struct EntryOf<'a> {
+struct EntryJson<'a> {
     name: &'a str,
     group: &'a str,
     status: &'static str,
@@ -212,7 +215,7 @@ struct EntryOf<'a> {
 }
 
 #[derive(Serialize)]
-struct PostOf<'a> {
+struct PostJson<'a> {
     at: Time,
     status: &'static str,
     text: &'a str,
@@ -221,7 +224,7 @@ struct PostOf<'a> {
 /// The page as JSON.
 pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
     let texts = Texts::of(public.page.language);
-    let windows = view.windows.iter().map(|window| WindowOf {
+    let windows = view.windows.iter().map(|window| WindowJson {
         id: uuid(public.page.id, &window_update(window, "scheduled")),
         status: match window.starts_at <= view.now {
             true => "in_progress",
@@ -235,15 +238,15 @@ pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
     let summary = Summary {
         title: &public.page.title,
         status: view.status.as_str(),
-        entries: view.entries.iter().map(EntryOf::from).collect(),
-        posts: public.posts.iter().rev().map(PostOf::from).collect(),
+        entries: view.entries.iter().map(EntryJson::from).collect(),
+        posts: public.posts.iter().rev().map(PostJson::from).collect(),
         maintenance: windows.collect(),
     };
     let text = serde_json::to_string(&summary).ok()?;
     Some(Document::new("application/json", text))
 }
 
-impl<'a> From<&'a Entry> for EntryOf<'a> {
+impl<'a> From<&'a Entry> for EntryJson<'a> {
     fn from(entry: &'a Entry) -> Self {
         let whole = &entry.daily.whole;
         Self {
@@ -257,7 +260,7 @@ impl<'a> From<&'a Entry> for EntryOf<'a> {
     }
 }
 
-impl<'a> From<&'a Post> for PostOf<'a> {
+impl<'a> From<&'a Post> for PostJson<'a> {
     fn from(post: &'a Post) -> Self {
         Self {
             at: post.at,

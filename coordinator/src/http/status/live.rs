@@ -16,9 +16,9 @@ use crate::api::access::status_page::PublicPage;
 use crate::http::UNBUFFERED;
 
 /// Changes within this time produce one event.
-const QUIET: Duration = Duration::from_millis(200);
+const DEBOUNCE: Duration = Duration::from_millis(200);
 /// Sent when the stream limit is reached. The page then polls instead.
-const AGAIN_AFTER: &str = "30";
+const RETRY_AFTER_SECONDS: &str = "30";
 
 struct Reader {
     pages: PublicPages,
@@ -29,13 +29,13 @@ struct Reader {
     /// The page's password when the stream was opened. The stream ends when it changes.
     password: Option<PasswordHash>,
     changes: watch::Receiver<u64>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// The stream of one reader.
 pub(super) fn stream(pages: &PublicPages, public: &Arc<PublicPage>, uri: &Uri) -> Response {
     let Ok(permit) = Arc::clone(&pages.0.streams).try_acquire_owned() else {
-        let retry_after = [(RETRY_AFTER, AGAIN_AFTER)];
+        let retry_after = [(RETRY_AFTER, RETRY_AFTER_SECONDS)];
         return (StatusCode::SERVICE_UNAVAILABLE, retry_after).into_response();
     };
     let reader = Reader {
@@ -44,7 +44,7 @@ pub(super) fn stream(pages: &PublicPages, public: &Arc<PublicPage>, uri: &Uri) -
         password: public.page.password.clone(),
         changes: pages.0.access.changes(public),
         pages: pages.clone(),
-        _place: permit,
+        _permit: permit,
     };
     let events = futures_util::stream::unfold(reader, next);
     let events = Sse::new(events).keep_alive(KeepAlive::default());
@@ -80,7 +80,7 @@ async fn next(mut reader: Reader) -> Option<(Result<Event, Infallible>, Reader)>
                 changed = reader.changes.changed() => changed.ok()?,
                 () = expiry, if expires_at.is_some() => {}
             }
-            tokio::time::sleep(QUIET).await;
+            tokio::time::sleep(DEBOUNCE).await;
         }
     })
     .await

@@ -37,8 +37,8 @@ use self::document::Document;
 use self::page::not_found;
 use self::password::PasswordGate;
 use self::view::DAYS;
-use self::visit::{Place, Visit};
-use super::{Hosts, Peer, alive, forwarded_host, forwarded_hosts, host_of, named_host};
+use self::visit::{Mount, Visit};
+use super::{Hosts, Peer, alive, forwarded_host, forwarded_hosts, host_of, request_host};
 use crate::api::access::status_page::{PublicPage, StatusPageAccess};
 use crate::secret::SecretKey;
 
@@ -57,7 +57,7 @@ mod view;
 mod visit;
 
 /// The path prefix of status pages, except on custom domains.
-pub(super) const BELOW: &str = "/status/";
+pub(super) const PATH_PREFIX: &str = "/status/";
 /// The maximum number of event streams across all pages. Further clients poll.
 const STREAMS_MAX: usize = 256;
 
@@ -87,7 +87,7 @@ pub(super) struct CustomDomain {
 impl CustomDomain {
     pub(super) async fn respond(self, request: Request, client: IpAddr) -> Response {
         let path = request.uri().path().trim_start_matches('/');
-        let visit = Visit::new(self.public, Place::OwnHost, path, client);
+        let visit = Visit::new(self.public, Mount::CustomDomain, path, client);
         let mut response = match visit.path == "health/live" {
             true => alive().into_response(),
             false => self.pages.respond(visit, request).await,
@@ -138,7 +138,7 @@ impl PublicPages {
 
     /// The custom domain in a request's `Host` header, or the one that a reverse proxy reported.
     pub(super) fn custom_domain<B>(&self, request: &Request<B>) -> Option<CustomDomain> {
-        let direct = named_host(request).and_then(|host| self.page_of_host(host));
+        let direct = request_host(request).and_then(|host| self.page_of_host(host));
         let is_forwarded = direct.is_none();
         let public = direct.or_else(|| {
             forwarded_hosts(request.headers()).find_map(|host| self.page_of_host(host))
@@ -201,9 +201,11 @@ impl PublicPages {
         }
         let request_headers = request.headers();
         let now = || self.current(public);
-        let send = |document: Option<&Document>| document.map(|document| document.answer(request_headers));
+        let send = |document: Option<&Document>| {
+            document.map(|document| document.respond(request_headers))
+        };
         let found = match path {
-            "" => send(now().html(visit.place)),
+            "" => send(now().html(visit.mount)),
             "summary.json" => send(now().summary()),
             "feed.atom" => send(now().feed(&self.0.public_url)),
             "logo" => logo(public),
@@ -252,7 +254,7 @@ pub(super) fn router(pages: PublicPages) -> Router {
 }
 
 async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
-    let path = request.uri().path().trim_start_matches(BELOW);
+    let path = request.uri().path().trim_start_matches(PATH_PREFIX);
     let (slug, path) = path.split_once('/').unwrap_or((path, ""));
     let access = &pages.0.access;
     let renamed = || access.find(&subscribe::linked_page(path)?.to_string());
@@ -261,7 +263,7 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     };
     let peer = request.extensions().get::<ConnectInfo<Peer>>();
     let client = peer.map_or(Ipv4Addr::UNSPECIFIED.into(), |ConnectInfo(Peer(ip))| *ip);
-    let visit = Visit::new(public, Place::Below, path, client);
+    let visit = Visit::new(public, Mount::Path, path, client);
     pages.respond(visit, request).await
 }
 

@@ -69,10 +69,10 @@ struct Page<'a> {
     logo_version: Option<String>,
     has_accent: bool,
     subscriptions: bool,
-    notice: Option<Vec<PostShown<'a>>>,
+    notice: Option<Vec<PostView<'a>>>,
     announcements: Vec<Announcement<'a>>,
     groups: Vec<Group<'a>>,
-    past: Vec<Vec<PostShown<'a>>>,
+    past: Vec<Vec<PostView<'a>>>,
     width: usize,
     bar: String,
     days_ago: String,
@@ -82,21 +82,21 @@ struct Page<'a> {
 
 struct Group<'a> {
     name: &'a str,
-    entries: Vec<EntryShown<'a>>,
+    entries: Vec<EntryView<'a>>,
 }
 
-struct EntryShown<'a> {
+struct EntryView<'a> {
     name: &'a str,
     status: &'static str,
     said: &'a str,
     uptime: String,
     bar: Bar,
     heading: String,
-    outages: Vec<OutageShown>,
+    outages: Vec<OutageView>,
     more: String,
 }
 
-struct OutageShown {
+struct OutageView {
     from: String,
     from_text: String,
     length: String,
@@ -104,7 +104,7 @@ struct OutageShown {
 
 #[derive(Template)]
 #[template(path = "status/post.html")]
-struct PostShown<'a> {
+struct PostView<'a> {
     status: &'static str,
     at: String,
     at_text: String,
@@ -112,7 +112,7 @@ struct PostShown<'a> {
 }
 
 /// The template escapes user input.
-impl HtmlSafe for PostShown<'_> {}
+impl HtmlSafe for PostView<'_> {}
 
 #[derive(Template)]
 #[template(path = "status/not_found.html")]
@@ -170,12 +170,12 @@ pub(super) fn page(public: &PublicPage, view: &View, below: &str, mark: &str) ->
             .map(|logo| URL_SAFE.encode(&Sha256::digest(&logo.bytes)[..6])),
         has_accent: page.accent.is_some(),
         subscriptions: page.subscriptions,
-        notice: open.map(|notice| notice_shown(notice, texts)),
+        notice: open.map(|notice| notice_view(notice, texts)),
         announcements: announcements(view, texts),
         groups: groups(view, texts),
         past: resolved
             .take(PAST_MAX)
-            .map(|notice| notice_shown(notice, texts))
+            .map(|notice| notice_view(notice, texts))
             .collect(),
         width: DAYS as usize * DAY_WIDTH - SPACE,
         bar: texts.bar(DAYS),
@@ -266,13 +266,13 @@ pub(super) const fn colour(status: PublicStatus) -> &'static str {
     }
 }
 
-fn notice_shown<'a>(notice: &'a [Post], texts: &'static Texts) -> Vec<PostShown<'a>> {
+fn notice_view<'a>(notice: &'a [Post], texts: &'static Texts) -> Vec<PostView<'a>> {
     let newest_first = notice.iter().rev();
-    newest_first.map(|post| post_shown(post, texts)).collect()
+    newest_first.map(|post| post_view(post, texts)).collect()
 }
 
-fn post_shown<'a>(post: &'a Post, texts: &'static Texts) -> PostShown<'a> {
-    PostShown {
+fn post_view<'a>(post: &'a Post, texts: &'static Texts) -> PostView<'a> {
+    PostView {
         status: texts.post(post.status),
         at: post.at.to_rfc3339(),
         at_text: utc(post.at),
@@ -284,7 +284,7 @@ fn post_shown<'a>(post: &'a Post, texts: &'static Texts) -> PostShown<'a> {
 fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     for entry in &view.entries {
-        let shown = entry_shown(entry, texts);
+        let shown = entry_view(entry, texts);
         match groups.iter_mut().find(|group| group.name == entry.group) {
             Some(group) => group.entries.push(shown),
             None => groups.push(Group {
@@ -296,10 +296,10 @@ fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
     groups
 }
 
-fn entry_shown<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryShown<'a> {
+fn entry_view<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryView<'a> {
     let outages = &entry.daily.outages;
     let more = outages.len().saturating_sub(OUTAGES_MAX);
-    EntryShown {
+    EntryView {
         name: &entry.name,
         status: entry.standing.status.as_str(),
         said: texts.status(entry.standing.status),
@@ -309,7 +309,7 @@ fn entry_shown<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryShown<'a> {
         outages: outages
             .iter()
             .take(OUTAGES_MAX)
-            .map(|outage| outage_shown(outage, texts))
+            .map(|outage| outage_view(outage, texts))
             .collect(),
         more: match more {
             0 => String::new(),
@@ -318,9 +318,9 @@ fn entry_shown<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryShown<'a> {
     }
 }
 
-fn outage_shown(outage: &Outage, texts: &Texts) -> OutageShown {
+fn outage_view(outage: &Outage, texts: &Texts) -> OutageView {
     let length = texts.span(outage.down);
-    OutageShown {
+    OutageView {
         from: minute(outage.from),
         from_text: utc(outage.from),
         length: match outage.to {
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_is_red_by_the_share_that_was_down() {
+    fn a_day_is_red_in_proportion_to_its_downtime() {
         let minutes = Duration::from_mins;
         let days = [
             day(Duration::ZERO, Duration::ZERO),

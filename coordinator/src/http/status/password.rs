@@ -13,9 +13,9 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use url::Url;
 use vigilmon_common::public_url::BasePath;
 
-use super::BELOW;
+use super::PATH_PREFIX;
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
-use super::visit::{Place, Visit};
+use super::visit::{Mount, Visit};
 use crate::api::access::page_password::{Denial, PagePasswordAccess, SESSION_LIFETIME};
 use crate::http::pages::cookie;
 use crate::texts::Texts;
@@ -79,9 +79,9 @@ impl PasswordGate {
         };
         // The request may have used the page's ID or omitted the path prefix. The redirect leads to
         // the path for which the cookie is valid.
-        let path = match visit.place {
-            Place::Below => self.base.link(&format!("{BELOW}{}", page.slug)),
-            Place::OwnHost => "/".to_owned(),
+        let path = match visit.mount {
+            Mount::Path => self.base.link(&format!("{PATH_PREFIX}{}", page.slug)),
+            Mount::CustomDomain => "/".to_owned(),
         };
         // Lax, so that a link in an email opens the page without the form.
         let cookie = format!(

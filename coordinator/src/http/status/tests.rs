@@ -11,11 +11,11 @@ use vigilmon_common::status_page::{Language, PostStatus, StatusPage, StatusPageD
 use super::{PublicPages, live};
 use crate::engine::Actor;
 use crate::http::Hosts;
-use crate::http::testkit::{Answer, PATIENCE, PLACES, Scene};
+use crate::http::testkit::{CONNECTION_LIMIT, Fixture, TEST_TIMEOUT, TestResponse};
 
 const HOST: &str = "status.example.com";
 
-async fn page(scene: &Scene, monitors: &[String], title: &str) -> StatusPage {
+async fn page(scene: &Fixture, monitors: &[String], title: &str) -> StatusPage {
     let draft = StatusPageDraft {
         slug: "acme".to_owned(),
         title: title.to_owned(),
@@ -30,8 +30,8 @@ async fn page(scene: &Scene, monitors: &[String], title: &str) -> StatusPage {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_internal_is_told_and_markup_is_text() {
-    let scene = Scene::start().await;
+async fn internal_details_are_hidden_and_markup_is_escaped() {
+    let scene = Fixture::start().await;
     scene.heartbeat("db-primary-7").await;
     let entry = "<b>Core</b>".replace('/', "|") + "/db-primary-7=Data <i>store";
     page(&scene, &[entry], "<script>alert(1)</script>").await;
@@ -70,8 +70,8 @@ async fn nothing_internal_is_told_and_markup_is_text() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_name_of_its_own_shows_nothing_else() {
-    let scene = Scene::start().await;
+async fn a_custom_domain_serves_only_its_page() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     for path in [
@@ -110,8 +110,8 @@ async fn a_host_name_of_its_own_shows_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_there_says_so() {
-    let scene = Scene::start().await;
+async fn unknown_paths_are_not_found() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     for path in [
@@ -129,13 +129,13 @@ async fn what_is_not_there_says_so() {
         (answer.status, answer.header("location")),
         (308, Some("../acme"))
     );
-    assert_eq!(scene.ask("POST", "/status/acme").await.status, 405);
+    assert_eq!(scene.request("POST", "/status/acme").await.status, 405);
     scene.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_forgets_what_was_removed_and_stays() {
-    let scene = Scene::start().await;
+async fn a_page_survives_the_deletion_of_its_entries() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     let shown = scene.get("x", "/status/acme").await;
@@ -157,7 +157,7 @@ async fn a_page_forgets_what_was_removed_and_stays() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fifty_entries_take_less_than_a_hundred_kilobytes() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut monitors = Vec::new();
     for number in 0..50 {
         let name = format!("A service with a usual name {number}");
@@ -173,8 +173,8 @@ async fn fifty_entries_take_less_than_a_hundred_kilobytes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readers_give_their_places_back_while_these_are_scarce() {
-    let scene = Scene::start().await;
+async fn visitor_connections_are_closed_while_slots_are_scarce() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     let ask = async |host: &str, path: &str| {
@@ -191,7 +191,7 @@ async fn readers_give_their_places_back_while_these_are_scarce() {
     let (is_closed, first) = ask("x", "/status/acme/logo").await;
     assert!(!is_closed, "there are enough");
     let mut others = Vec::new();
-    for _ in 0..=PLACES / 2 {
+    for _ in 0..=CONNECTION_LIMIT / 2 {
         others.push(TcpStream::connect(scene.address).await.unwrap());
     }
     let few_are_left = async {
@@ -199,15 +199,17 @@ async fn readers_give_their_places_back_while_these_are_scarce() {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, few_are_left).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, few_are_left)
+        .await
+        .unwrap();
     assert!(ask(HOST, "/logo").await.0);
     drop((first, others));
     scene.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_open_page_is_told_of_a_post_and_of_nothing_that_it_does_not_show() {
-    let scene = Scene::start().await;
+async fn a_live_stream_reports_posts_but_not_unrelated_changes() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     let other = scene.heartbeat("another").await;
     page(&scene, &["import".to_owned()], "Acme").await;
@@ -239,7 +241,7 @@ async fn an_open_page_is_told_of_a_post_and_of_nothing_that_it_does_not_show() {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, listening).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, listening).await.unwrap();
     let now = scene.get("x", "/status/acme").await.body;
     assert!(now.contains("Slow since noon"));
     assert!(
@@ -253,7 +255,7 @@ async fn an_open_page_is_told_of_a_post_and_of_nothing_that_it_does_not_show() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_headline_of_a_notice_names_no_entry() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let pinged = scene.heartbeat("import").await;
     scene.heartbeat("backup").await;
     page(&scene, &["import".to_owned(), "backup".to_owned()], "Acme").await;
@@ -265,7 +267,7 @@ async fn the_headline_of_a_notice_names_no_entry() {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, is_named).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, is_named).await.unwrap();
 
     let (by, text) = (Actor::coordinator(), "Mail is slow".to_owned());
     let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
@@ -278,8 +280,8 @@ async fn the_headline_of_a_notice_names_no_entry() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_badge_says_why_its_span_is_refused() {
-    let scene = Scene::start().await;
+async fn an_invalid_badge_period_is_rejected_with_a_reason() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     for (span, status) in [("1d", 200), ("90d", 200), ("30", 400), ("100d", 400)] {
@@ -293,8 +295,8 @@ async fn a_badge_says_why_its_span_is_refused() {
 
 /// Without connections: the server of the scene has fewer places than there are streams.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_live_stream_beyond_256_is_refused_until_one_ends() {
-    let scene = Scene::start().await;
+async fn a_live_stream_beyond_256_is_rejected_until_one_ends() {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     let url = "http://127.0.0.1:8440";
@@ -317,7 +319,7 @@ async fn a_live_stream_beyond_256_is_refused_until_one_ends() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn feeds_and_badges_contain_only_valid_xml_characters() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import=Job\u{ffff}".to_owned()], "Acme\u{ffff}").await;
     let (by, text) = (Actor::coordinator(), "Down\u{fffe}".to_owned());
@@ -337,7 +339,7 @@ async fn feeds_and_badges_contain_only_valid_xml_characters() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn badges_distinguish_equal_names_by_group() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     for name in ["a", "b", "c", "d"] {
         scene.heartbeat(name).await;
     }
@@ -366,7 +368,7 @@ async fn badges_distinguish_equal_names_by_group() {
     scene.stop().await;
 }
 
-async fn request(scene: &Scene, method: &str, path: &str, header: &str) -> Answer {
+async fn request(scene: &Fixture, method: &str, path: &str, header: &str) -> TestResponse {
     let request = format!(
         "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{header}\r\nconnection: close\r\n\r\n"
     );
@@ -375,7 +377,7 @@ async fn request(scene: &Scene, method: &str, path: &str, header: &str) -> Answe
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     let ping = format!("/ping/{}", job.token);
@@ -413,7 +415,7 @@ async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
 }
 
 /// Waits until the feed has `count` entries, and returns the ID, title and content of each.
-async fn feed_entries(scene: &Scene, slug: &str, count: usize) -> Vec<[String; 3]> {
+async fn feed_entries(scene: &Fixture, slug: &str, count: usize) -> Vec<[String; 3]> {
     let poll = async {
         loop {
             let feed = scene
@@ -433,12 +435,12 @@ async fn feed_entries(scene: &Scene, slug: &str, count: usize) -> Vec<[String; 3
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, poll).await.unwrap()
+    tokio::time::timeout(TEST_TIMEOUT, poll).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_ids() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.heartbeat("import").await;
     let entries = ["import=Sync {span}", "Again/import"].map(str::to_owned);
     let saved = page(&scene, &entries, "Acme").await;
@@ -480,7 +482,7 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_origins_can_read_responses_and_errors() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     page(&scene, &["import".to_owned()], "Acme").await;
     for (method, path, status) in [

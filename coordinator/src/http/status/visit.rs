@@ -7,16 +7,16 @@ use crate::api::access::status_page::PublicPage;
 
 /// Where a page is served.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Place {
+pub(super) enum Mount {
     /// At `/status/SLUG`.
-    Below,
+    Path,
     /// At `/` of its custom domain.
-    OwnHost,
+    CustomDomain,
 }
 
 pub(super) struct Visit {
     pub(super) public: Arc<PublicPage>,
-    pub(super) place: Place,
+    pub(super) mount: Mount,
     /// The requested path, relative to the page. Empty for the page itself.
     pub(super) path: String,
     /// The peer of the connection, which may be a reverse proxy.
@@ -26,11 +26,11 @@ pub(super) struct Visit {
 }
 
 impl Visit {
-    pub(super) fn new(public: Arc<PublicPage>, mount: Place, path: &str, client: IpAddr) -> Self {
+    pub(super) fn new(public: Arc<PublicPage>, mount: Mount, path: &str, client: IpAddr) -> Self {
         Self {
             is_locked: public.page.password.is_some(),
             public,
-            place: mount,
+            mount,
             path: path.to_owned(),
             client,
         }
@@ -44,10 +44,10 @@ impl Visit {
     pub(super) fn page_link(&self) -> String {
         let up = "../".repeat(self.path.matches('/').count());
         let slug = &self.public.page.slug;
-        match self.place {
-            Place::Below if self.path.is_empty() => slug.to_string(),
-            Place::Below => format!("{up}../{slug}"),
-            Place::OwnHost => format!("{up}./"),
+        match self.mount {
+            Mount::Path if self.path.is_empty() => slug.to_string(),
+            Mount::Path => format!("{up}../{slug}"),
+            Mount::CustomDomain => format!("{up}./"),
         }
     }
 

@@ -26,11 +26,11 @@ async fn send(relay: &Relay) -> Attempted {
 }
 
 #[tokio::test]
-async fn a_mail_has_the_first_fact_as_subject_and_its_key_as_id() {
+async fn an_email_uses_the_title_as_subject_and_the_key_as_message_id() {
     let relay = Relay::start().await;
     let attempted = send(&relay).await;
     assert_eq!(attempted.answer, Answer::Delivered, "{}", attempted.detail);
-    let mail = &relay.taken()[0];
+    let mail = &relay.received()[0];
     assert!(
         mail.from.contains("<vigilmon@example.org>"),
         "{}",
@@ -58,10 +58,10 @@ async fn a_mail_has_the_first_fact_as_subject_and_its_key_as_id() {
 }
 
 #[tokio::test]
-async fn a_page_escapes_what_the_target_said() {
+async fn the_html_part_escapes_text_from_the_target() {
     let relay = Relay::start().await;
     send(&relay).await;
-    let data = &relay.taken()[0].data;
+    let data = &relay.received()[0].data;
     let page = data[data.find("<!doctype").unwrap()..].replace("=\n", "");
     assert!(!page.contains("<Service>"), "{page}");
     assert!(
@@ -71,7 +71,7 @@ async fn a_page_escapes_what_the_target_said() {
 }
 
 #[tokio::test]
-async fn what_the_relay_says_decides_whether_to_try_again() {
+async fn the_smtp_reply_determines_whether_to_retry() {
     for (line, kind) in [
         ("450 greylisted", FailureKind::Transient),
         ("550 no such mailbox", FailureKind::Permanent),
@@ -84,8 +84,8 @@ async fn what_the_relay_says_decides_whether_to_try_again() {
         ),
     ] {
         let relay = Relay::start().await;
-        relay.refuse(line);
-        relay.refuse(line);
+        relay.reject_next(line);
+        relay.reject_next(line);
         let Answer::ByReceiver {
             reached: false,
             refusals,
@@ -101,9 +101,9 @@ async fn what_the_relay_says_decides_whether_to_try_again() {
 }
 
 #[tokio::test]
-async fn who_is_refused_keeps_the_mail_from_nobody_else() {
+async fn a_rejected_recipient_does_not_block_the_others() {
     let relay = Relay::start().await;
-    relay.refuse("550 5.1.1 User unknown");
+    relay.reject_next("550 5.1.1 User unknown");
     let sent = send(&relay).await;
     let Answer::ByReceiver {
         reached: true,
@@ -118,15 +118,15 @@ async fn who_is_refused_keeps_the_mail_from_nobody_else() {
     let detail =
         "accepted for 1 of 2 recipients; rejected for ops@example.com: 550 5.1.1 User unknown";
     assert_eq!(sent.detail, detail);
-    let mail = &relay.taken()[0];
+    let mail = &relay.received()[0];
     assert_eq!(mail.to, ["RCPT TO:<on-call@example.com>"]);
 }
 
 #[tokio::test]
-async fn receivers_that_are_refused_for_different_reasons_are_all_named() {
+async fn recipients_rejected_for_different_reasons_are_all_listed() {
     let relay = Relay::start().await;
-    relay.refuse("550 no such mailbox");
-    relay.refuse("452 mailbox full");
+    relay.reject_next("550 no such mailbox");
+    relay.reject_next("452 mailbox full");
     let sent = send(&relay).await;
     let text = "ops@example.com: 550 no such mailbox; on-call@example.com: 452 mailbox full";
     assert_eq!(sent.detail, text);
@@ -134,11 +134,11 @@ async fn receivers_that_are_refused_for_different_reasons_are_all_named() {
         sent.answer,
         Answer::ByReceiver { reached: false, .. }
     ));
-    assert!(relay.taken().is_empty());
+    assert!(relay.received().is_empty());
 }
 
 #[tokio::test]
-async fn a_row_of_one_receiver_goes_to_it_alone_and_not_when_it_has_left_the_channel() {
+async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let relay = Relay::start().await;
     let url = format!("smtp://127.0.0.1:{}?tls=none", relay.port);
     let mailer = Mailer::new(smtp(&url)).unwrap();
@@ -149,7 +149,7 @@ async fn a_row_of_one_receiver_goes_to_it_alone_and_not_when_it_has_left_the_cha
     row.recipients.only = Some("a@example.com".to_owned());
     let sent = mailer.send(&to, std::slice::from_ref(&row), &message).await;
     assert_eq!(sent.answer, Answer::Delivered, "{}", sent.detail);
-    assert_eq!(relay.taken()[0].to, ["RCPT TO:<A@Example.com>"]);
+    assert_eq!(relay.received()[0].to, ["RCPT TO:<A@Example.com>"]);
     let sent = mailer
         .send(&to[1..], std::slice::from_ref(&row), &message)
         .await;
@@ -157,7 +157,7 @@ async fn a_row_of_one_receiver_goes_to_it_alone_and_not_when_it_has_left_the_cha
     row.recipients.only = None;
     row.recipients.without = vec!["a@example.com".to_owned()];
     mailer.send(&to, std::slice::from_ref(&row), &message).await;
-    assert_eq!(relay.taken()[1].to, ["RCPT TO:<b@example.com>"]);
+    assert_eq!(relay.received()[1].to, ["RCPT TO:<b@example.com>"]);
     let sent = mailer
         .send(&to[..1], std::slice::from_ref(&row), &message)
         .await;
@@ -165,7 +165,7 @@ async fn a_row_of_one_receiver_goes_to_it_alone_and_not_when_it_has_left_the_cha
 }
 
 #[tokio::test]
-async fn a_relay_that_is_not_there_may_come_back() {
+async fn an_unreachable_smtp_server_is_a_transient_failure() {
     let relay = Relay::start().await;
     let port = relay.port;
     drop(relay);
@@ -185,7 +185,7 @@ async fn a_relay_that_is_not_there_may_come_back() {
 }
 
 #[tokio::test]
-async fn nothing_is_sent_in_the_clear_unless_that_was_asked_for() {
+async fn plaintext_is_used_only_if_configured() {
     let relay = Relay::start().await;
     vigilmon_runtime::tls::install_provider();
     let mailer = Mailer::new(smtp(&format!("smtp://localhost:{}", relay.port))).unwrap();
@@ -198,5 +198,5 @@ async fn nothing_is_sent_in_the_clear_unless_that_was_asked_for() {
         .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
         .await;
     assert!(matches!(sent.answer, Answer::Failed(_)), "{sent:?}");
-    assert!(relay.taken().is_empty());
+    assert!(relay.received().is_empty());
 }

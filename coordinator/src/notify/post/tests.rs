@@ -33,7 +33,7 @@ fn failure(attempted: Attempted) -> Failure {
 }
 
 #[tokio::test]
-async fn a_refusal_says_whether_and_when_to_try_again() {
+async fn an_error_response_determines_whether_and_when_to_retry() {
     let receiver = Receiver::start().await;
     let busy = Planned {
         headers: vec![("retry-after", "17".to_owned())],
@@ -64,7 +64,7 @@ async fn a_redirect_is_not_followed() {
 }
 
 #[tokio::test]
-async fn an_endless_answer_is_cut_short() {
+async fn an_endless_response_is_truncated() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned {
         body: vec![b'x'; 64 * 1024 * 1024],
@@ -75,7 +75,7 @@ async fn an_endless_answer_is_cut_short() {
 }
 
 #[tokio::test]
-async fn addresses_that_are_denied_are_not_reached_by_number_or_by_name() {
+async fn denied_addresses_are_blocked_by_ip_and_by_hostname() {
     let receiver = Receiver::start().await;
     let port = receiver.address.port();
     let strict = poster(AddressPolicy::new(Vec::new()));
@@ -93,7 +93,7 @@ async fn addresses_that_are_denied_are_not_reached_by_number_or_by_name() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_is_not_there_may_come_back() {
+async fn an_unreachable_server_is_a_transient_failure() {
     // Bound, so that nobody else gets the port; nobody listens.
     let taken = tokio::net::TcpSocket::new_v4().unwrap();
     taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -127,7 +127,7 @@ async fn answered(answer: &[u8]) -> Attempted {
 }
 
 #[tokio::test]
-async fn an_answer_that_is_cut_off_counts_by_its_status() {
+async fn a_truncated_response_is_classified_by_its_status() {
     let cut_off = answered(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nhalf an").await;
     assert_eq!(cut_off, Attempted::delivered("200 OK"));
     for answer in [&b""[..], b"HTTP/1.1 20"] {

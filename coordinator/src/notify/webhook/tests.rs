@@ -8,7 +8,7 @@ use crate::notify::testkit::{Receiver, SECRET, now};
 
 /// Vector of the Standard Webhooks specification.
 #[test]
-fn the_reference_vector_is_signed_alike() {
+fn the_signature_matches_the_reference_vector() {
     let signature = Webhook::new(SECRET)
         .unwrap()
         .sign(
@@ -21,7 +21,7 @@ fn the_reference_vector_is_signed_alike() {
 }
 
 #[tokio::test]
-async fn a_receiver_can_verify_what_it_gets() {
+async fn the_receiver_can_verify_the_signature() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
     let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();
@@ -49,7 +49,7 @@ async fn a_receiver_can_verify_what_it_gets() {
 }
 
 #[tokio::test]
-async fn a_secret_that_is_none_sends_nothing() {
+async fn a_malformed_secret_sends_nothing() {
     let receiver = Receiver::start().await;
     vigilmon_runtime::tls::install_provider();
     let poster = Poster::new(Arc::new(AddressPolicy::local())).unwrap();

@@ -102,7 +102,7 @@ impl Bench {
         self.sender = sender;
         self.stop = CancellationToken::new();
         self.running
-            .spawn(worker.under(lease).run(mailbox, self.stop.clone()));
+            .spawn(worker.with_lease(lease).run(mailbox, self.stop.clone()));
     }
 
     async fn add(&self, rows: Vec<Row>) {
@@ -153,7 +153,7 @@ fn results(log: &[DeliveryRecord]) -> Vec<DeliveryResult> {
 }
 
 #[tokio::test]
-async fn a_committed_row_is_delivered_and_leaves_the_outbox() {
+async fn a_committed_entry_is_delivered_and_leaves_the_outbox() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
     let bench = Bench::start(vec![channel], Vec::new()).await;
@@ -170,7 +170,7 @@ async fn a_committed_row_is_delivered_and_leaves_the_outbox() {
 }
 
 #[tokio::test]
-async fn rows_of_before_the_start_are_delivered() {
+async fn entries_stored_before_startup_are_delivered() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
     let bench = Bench::start(vec![channel], vec![row(1, 1), row(2, 1)]).await;
@@ -179,7 +179,7 @@ async fn rows_of_before_the_start_are_delivered() {
 }
 
 #[tokio::test]
-async fn a_failed_attempt_is_recorded_and_made_again_with_the_same_key_and_body() {
+async fn a_failed_attempt_is_recorded_and_retried_with_the_same_key_and_body() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(503)]);
     let channel = testkit::webhook_channel(1, &receiver.url());
@@ -200,7 +200,7 @@ async fn a_failed_attempt_is_recorded_and_made_again_with_the_same_key_and_body(
 }
 
 #[tokio::test]
-async fn a_stop_lets_the_attempt_under_way_end_and_nothing_is_sent_twice() {
+async fn shutdown_finishes_the_attempt_in_flight_without_duplicates() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned {
         after: Duration::from_millis(50),
@@ -220,7 +220,7 @@ async fn a_stop_lets_the_attempt_under_way_end_and_nothing_is_sent_twice() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_hangs_delays_only_its_own_messages() {
+async fn a_hanging_channel_delays_only_its_own_notifications() {
     let (slow, fast) = (Receiver::start().await, Receiver::start().await);
     let hang = Planned {
         after: Duration::from_secs(60),
@@ -247,7 +247,7 @@ async fn a_receiver_that_hangs_delays_only_its_own_messages() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_is_gone_switches_its_channel_off_and_the_fallback_hears() {
+async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(410)]);
     let channels = vec![
@@ -288,7 +288,7 @@ async fn a_receiver_that_is_gone_switches_its_channel_off_and_the_fallback_hears
 }
 
 #[tokio::test]
-async fn a_row_to_a_removed_channel_is_suppressed_with_the_reason() {
+async fn an_entry_for_a_removed_channel_is_suppressed_with_the_reason() {
     let bench = Bench::start(Vec::new(), vec![row(1, 1)]).await;
     let log = bench.log(1).await;
     assert_eq!(results(&log), [DeliveryResult::Suppressed]);
@@ -299,16 +299,16 @@ async fn a_row_to_a_removed_channel_is_suppressed_with_the_reason() {
 }
 
 #[tokio::test]
-async fn what_did_not_fit_into_the_mailbox_is_read_from_the_store() {
+async fn a_mailbox_overflow_reloads_entries_from_the_store() {
     let bench = Bench::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
     put(&bench.stores, &[row(1, 1), row(2, 1)]).await;
-    bench.sender.missed.note();
+    bench.sender.overflow.set();
     assert_eq!(bench.log(1).await.len(), 2);
     assert_eq!(bench.inbox.messages().len(), 2);
 }
 
 #[tokio::test]
-async fn a_secret_that_another_key_sealed_waits_for_the_right_key() {
+async fn an_undecryptable_secret_leaves_the_entry_pending() {
     let mut channel = testkit::webhook_channel(1, "http://127.0.0.1:9/");
     let other = crate::secret::SecretKey::from_bytes(&[9; 32]);
     if let ChannelKind::Webhook { url, .. } = &mut channel.kind {
@@ -331,7 +331,7 @@ async fn a_secret_that_another_key_sealed_waits_for_the_right_key() {
 }
 
 #[tokio::test]
-async fn a_store_that_fails_ends_the_worker() {
+async fn a_store_failure_stops_the_worker() {
     let mut bench = Bench::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
     bench.add(vec![row(1, 1)]).await;
     bench.log(1).await;
@@ -342,7 +342,7 @@ async fn a_store_that_fails_ends_the_worker() {
 }
 
 #[tokio::test]
-async fn what_waits_for_a_channel_is_told_the_first_due_in_front() {
+async fn pending_entries_are_listed_earliest_first() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned {
         after: Duration::from_secs(30),
@@ -373,7 +373,7 @@ async fn what_waits_for_a_channel_is_told_the_first_due_in_front() {
 }
 
 #[tokio::test]
-async fn what_was_settled_is_kept_with_all_that_sending_it_again_takes() {
+async fn the_final_record_contains_the_data_for_a_resend() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(503)]);
     let channels = vec![testkit::webhook_channel(1, &receiver.url())];
@@ -401,7 +401,7 @@ async fn what_was_settled_is_kept_with_all_that_sending_it_again_takes() {
 }
 
 #[tokio::test]
-async fn a_step_that_is_due_is_asked_about_and_not_sent_by_itself() {
+async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
     let mut step = row(1, 1);
     step.purpose = Purpose::Step;
     let body = std::mem::take(&mut step.body);
@@ -418,7 +418,7 @@ async fn a_step_that_is_due_is_asked_about_and_not_sent_by_itself() {
 }
 
 #[tokio::test]
-async fn a_worker_whose_lease_ran_out_leaves_due_rows_to_the_next() {
+async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
     let mut bench = Bench::start(vec![channel], Vec::new()).await;

@@ -6,7 +6,7 @@ use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use crate::store::history::kept_under;
+use crate::store::history::index_time;
 pub(super) use crate::store::tables::END;
 use crate::store::{DeliveryPlace, HistoryNo, PendingId};
 
@@ -44,7 +44,7 @@ impl Key {
 }
 
 /// The smallest key greater than all keys that start with `prefix`.
-pub(super) fn behind(prefix: &[u8]) -> Vec<u8> {
+pub(super) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();
     while end.pop_if(|byte| *byte == u8::MAX).is_some() {}
     if let Some(last) = end.last_mut() {
@@ -92,7 +92,7 @@ pub(super) fn blocks_of_hour(monitor: MonitorId, hour: u8) -> Vec<u8> {
 /// range.
 pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
     let monitor = key.get(1..17)?.try_into().ok()?;
-    Some((MonitorId::from_bytes(monitor), behind(&key[..17])))
+    Some((MonitorId::from_bytes(monitor), prefix_end(&key[..17])))
 }
 
 /// The key of a monitor's summaries for an hour.
@@ -224,7 +224,7 @@ pub(super) fn marks(time: Time) -> Vec<u8> {
 }
 
 pub(super) fn mark(mark: &Mark) -> Vec<u8> {
-    let key = Key::new().time(kept_under(mark));
+    let key = Key::new().time(index_time(mark));
     match mark.what {
         Marked::Running => key.bytes(&[0]),
         Marked::Unjudged(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),

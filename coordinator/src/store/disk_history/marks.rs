@@ -34,21 +34,21 @@ pub(super) fn puts(mark: &Mark) -> Vec<Put> {
 }
 
 /// The writes that store the outages of a closed incident.
-pub(super) fn of_incident(incident: &Incident) -> Vec<Put> {
+pub(super) fn incident_puts(incident: &Incident) -> Vec<Put> {
     let outages = outages(incident).into_iter();
     let ended = outages.filter(|outage| outage.to.is_some());
     ended.flat_map(|outage| puts(&outage)).collect()
 }
 
 /// Creates marks for the outages of incidents that were stored before marks were introduced.
-pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
+pub(super) fn backfill(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.last_key(Table::Marks)?.is_some() {
         return Ok(());
     }
     let mut puts = Vec::new();
     tables.scan(Table::Incidents, (&[], key::END), false, |_, value| {
         let incident = record::decode(value).map_err(unreadable(Incident::NAME))?;
-        puts.extend(of_incident(&incident));
+        puts.extend(incident_puts(&incident));
         Ok(Continue(()))
     })?;
     // The write is atomic, so the next start retries it after a crash.

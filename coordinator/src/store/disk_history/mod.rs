@@ -47,7 +47,7 @@ use vigilmon_runtime::fault;
 
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
-use super::owner::{Engine, Failure, Owner, Reply, caught};
+use super::owner::{Engine, Failure, Owner, Reply, catch_panic};
 use super::record::{self, results};
 use super::tables::{Put, Table, Tables};
 use super::{
@@ -104,7 +104,7 @@ pub(super) struct Witness {
 
 impl Witness {
     /// The write that records the newest commit, unless it is already recorded.
-    fn news(&mut self) -> Option<Put> {
+    fn next_put(&mut self) -> Option<Put> {
         let committed = self.committed.load(Ordering::Acquire);
         (committed > self.written).then(|| {
             self.written = committed;
@@ -123,16 +123,16 @@ impl DiskHistory {
 
     /// Opens the store on `tables`. A witness is required if the state store can lose commits
     /// independently of the history store.
-    pub(super) fn on(
+    pub(super) fn with_tables(
         tables: Arc<dyn Tables>,
         witness: Option<Witness>,
         failure: Failure,
     ) -> Result<Self, Cause> {
-        caught(|| marks::begin(&*tables))?;
-        let newest = caught(|| newest(&*tables))?;
-        caught(|| summaries::begin(&*tables))?;
+        catch_panic(|| marks::backfill(&*tables))?;
+        let newest = catch_panic(|| newest(&*tables))?;
+        catch_panic(|| summaries::initialize(&*tables))?;
         let last = Arc::new(AtomicU64::new(newest.0));
-        let groups = caught(|| pings::Groups::load(&*tables))?;
+        let groups = catch_panic(|| pings::Groups::load(&*tables))?;
         let last_ping = Arc::new(AtomicU64::new(groups.last()));
         let syncs = Arc::<AtomicU64>::default();
         let writer = Writer {
@@ -157,7 +157,7 @@ impl DiskHistory {
     /// The newest state commit recorded for `epoch`, or 0.
     pub(super) fn witnessed(&self, epoch: Epoch) -> Result<CommitNo, Cause> {
         let tables = self.tables().map_err(Cause::new)?;
-        let value = caught(|| tables.get(Table::Meta, WITNESS))?.unwrap_or_default();
+        let value = catch_panic(|| tables.get(Table::Meta, WITNESS))?.unwrap_or_default();
         let commit = value.strip_prefix(epoch.as_bytes());
         let commit = commit.and_then(|no| Some(u64::from_be_bytes(no.try_into().ok()?)));
         Ok(CommitNo(commit.unwrap_or(0)))
@@ -177,7 +177,7 @@ impl DiskHistory {
         let (numbers, empty) = ((seq, seq), record::pings::Group::with_capacity(0).done());
         let puts = vec![(Table::PingLog, key::ping_group(numbers), Some(empty))];
         self.owner
-            .ask(|reply| Request::Pings(puts, Some(numbers), reply))
+            .request(|reply| Request::Pings(puts, Some(numbers), reply))
             .await
     }
 
@@ -205,7 +205,9 @@ impl DiskHistory {
             return Ok(self.last());
         }
         let chunk = encode(results);
-        self.owner.ask(|reply| Request::Append(chunk, reply)).await
+        self.owner
+            .request(|reply| Request::Append(chunk, reply))
+            .await
     }
 
     /// Runs `work` on the blocking thread pool. An error fails the store.
@@ -214,9 +216,9 @@ impl DiskHistory {
         work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
     ) -> Result<T, StoreError> {
         let tables = self.tables()?;
-        let done = tokio::task::spawn_blocking(move || caught(|| work(&*tables))).await;
+        let done = tokio::task::spawn_blocking(move || catch_panic(|| work(&*tables))).await;
         let done = done.unwrap_or_else(|e| Err(Cause::new(e)));
-        done.map_err(|cause| self.owner.failure().note(cause))
+        done.map_err(|cause| self.owner.failure().record(cause))
     }
 }
 
@@ -245,7 +247,9 @@ impl HistoryStore for DiskHistory {
 
     async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError> {
         let puts = records.iter().flat_map(puts_of).collect();
-        self.owner.ask(|reply| Request::Record(puts, reply)).await
+        self.owner
+            .request(|reply| Request::Record(puts, reply))
+            .await
     }
 
     fn last(&self) -> HistoryNo {
@@ -350,9 +354,9 @@ impl HistoryStore for DiskHistory {
         pings: Vec<StoredPing>,
         drop_bodies: Vec<u64>,
     ) -> Result<(), StoreError> {
-        let (puts, group) = pings::appended(&pings, drop_bodies);
+        let (puts, group) = pings::append_puts(&pings, drop_bodies);
         self.owner
-            .ask(|reply| Request::Pings(puts, group, reply))
+            .request(|reply| Request::Pings(puts, group, reply))
             .await
     }
 
@@ -366,7 +370,7 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError> {
-        self.run(move |tables| pings::of(tables, heartbeat, limit))
+        self.run(move |tables| pings::recent(tables, heartbeat, limit))
             .await
     }
 
@@ -376,19 +380,23 @@ impl HistoryStore for DiskHistory {
 
     async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError> {
         self.owner
-            .ask(|reply| Request::ForgetPings(up_to, reply))
+            .request(|reply| Request::ForgetPings(up_to, reply))
             .await
     }
 
     async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError> {
-        let puts = self.run(move |tables| pings::removed(tables, heartbeat, bodies));
+        let puts = self.run(move |tables| pings::removal_puts(tables, heartbeat, bodies));
         let puts = puts.await?;
-        self.owner.ask(|reply| Request::Record(puts, reply)).await
+        self.owner
+            .request(|reply| Request::Record(puts, reply))
+            .await
     }
 
     async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError> {
         let puts = marks.iter().flat_map(marks::puts).collect();
-        self.owner.ask(|reply| Request::Record(puts, reply)).await
+        self.owner
+            .request(|reply| Request::Record(puts, reply))
+            .await
     }
 
     async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
@@ -499,7 +507,7 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
                     Some(key::project(i.project())),
                 ));
             }
-            puts.extend(marks::of_incident(i));
+            puts.extend(marks::incident_puts(i));
             puts
         }
     }
@@ -526,7 +534,7 @@ impl Engine for Writer {
                 Request::ForgetPings(up_to, _) => puts.append(&mut self.groups.forget(*up_to)),
             }
         }
-        puts.extend(self.witness.as_mut().and_then(Witness::news));
+        puts.extend(self.witness.as_mut().and_then(Witness::next_put));
         fault::point("history-before-commit");
         self.tables.write(puts, true)?;
         self.syncs.fetch_add(1, Ordering::AcqRel);
@@ -537,11 +545,11 @@ impl Engine for Writer {
             match request {
                 Request::Append(_, reply) => {
                     no += 1;
-                    reply.answer(Ok(HistoryNo(no)));
+                    reply.send(Ok(HistoryNo(no)));
                 }
                 Request::Record(_, reply)
                 | Request::Pings(_, _, reply)
-                | Request::ForgetPings(_, reply) => reply.answer(Ok(())),
+                | Request::ForgetPings(_, reply) => reply.send(Ok(())),
             }
         }
         Ok(())
@@ -549,10 +557,10 @@ impl Engine for Writer {
 
     fn refuse(request: &mut Request, error: StoreError) {
         match request {
-            Request::Append(_, reply) => reply.answer(Err(error)),
+            Request::Append(_, reply) => reply.send(Err(error)),
             Request::Record(_, reply)
             | Request::Pings(_, _, reply)
-            | Request::ForgetPings(_, reply) => reply.answer(Err(error)),
+            | Request::ForgetPings(_, reply) => reply.send(Err(error)),
         }
     }
 
@@ -581,7 +589,7 @@ mod tests {
             }),
         };
         for expected in 1..=3 {
-            let append = |_| Request::Append(vec![1, 2, 3], Reply::unheard());
+            let append = |_| Request::Append(vec![1, 2, 3], Reply::detached());
             let mut group: Vec<_> = (0..100).map(append).collect();
             writer.serve(&mut group).unwrap();
             assert_eq!(writer.syncs.load(Ordering::Acquire), expected);

@@ -17,7 +17,7 @@ use super::key;
 use super::read::unreadable;
 use crate::store::StoredPing;
 use crate::store::error::Cause;
-use crate::store::history::ping_place;
+use crate::store::history::ring_index;
 use crate::store::record::{self, Stored, pings};
 use crate::store::tables::{Put, Table, Tables};
 
@@ -67,13 +67,13 @@ fn span(key: &[u8]) -> Result<Span, Cause> {
 }
 
 /// Returns the writes that store a group, and its sequence range unless it is empty.
-pub(super) fn appended(all: &[StoredPing], drop_bodies: Vec<u64>) -> (Vec<Put>, Option<Span>) {
+pub(super) fn append_puts(all: &[StoredPing], drop_bodies: Vec<u64>) -> (Vec<Put>, Option<Span>) {
     let mut puts = Vec::with_capacity(all.len() + drop_bodies.len() + 1);
     let dropped: HashSet<u64> = drop_bodies.iter().copied().collect();
     let mut group = pings::Group::with_capacity(all.len());
     for StoredPing { ping, body } in all {
         let record = group.push(ping);
-        let ring_key = key::ping(ping.heartbeat, ping_place(ping));
+        let ring_key = key::ping(ping.heartbeat, ring_index(ping));
         puts.push((Table::Pings, ring_key, Some(record)));
         // Skip a body that this same call deletes.
         if let Some(body) = body.as_ref().filter(|_| !dropped.contains(&ping.seq)) {
@@ -96,14 +96,14 @@ fn bodies_dropped(bodies: Vec<u64>) -> impl Iterator<Item = Put> {
 }
 
 /// The writes that delete a heartbeat's pings.
-pub(super) fn removed(
+pub(super) fn removal_puts(
     tables: &dyn Tables,
     heartbeat: MonitorId,
     bodies: Vec<u64>,
 ) -> Result<Vec<Put>, Cause> {
     let mut puts: Vec<Put> = bodies_dropped(bodies).collect();
     let prefix = key::pings(heartbeat);
-    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Pings, range, false, |key, _| {
         puts.push((Table::Pings, key.to_vec(), None));
         Ok(Continue(()))
@@ -135,14 +135,14 @@ pub(super) fn replay(tables: &dyn Tables, after: u64, limit: usize) -> Result<Ve
 }
 
 /// A heartbeat's last pings, newest first.
-pub(super) fn of(
+pub(super) fn recent(
     tables: &dyn Tables,
     heartbeat: MonitorId,
     limit: usize,
 ) -> Result<Vec<Ping>, Cause> {
     let mut found: Vec<Ping> = Vec::with_capacity(PINGS_KEPT);
     let prefix = key::pings(heartbeat);
-    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Pings, range, false, |_, value| {
         found.push(record::decode(value).map_err(unreadable(Ping::NAME))?);
         Ok(Continue(()))

@@ -39,7 +39,7 @@ pub(super) fn replay(
         }
         let no = key::chunk_no(key)
             .ok_or_else(|| Cause::new("a result group has no sequence number"))?;
-        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let head = results::Header::read(value).map_err(unreadable("result group"))?;
         let results = results::decode(value).map_err(unreadable("result group"))?;
         chunks.push(Chunk {
             no,
@@ -74,7 +74,7 @@ pub(super) fn recorded_results(
     let mut scan = |table: Table, range: (&[u8], &[u8])| {
         tables.scan(table, range, false, |_, value| {
             if let Some(head) = matching_head(value, query)? {
-                take(value, query, &mut group)?;
+                collect_matching(value, query, &mut group)?;
                 found.extend(group.drain(..).map(|one| one.recorded(head.back_filled)));
             }
             Ok(Continue(()))
@@ -96,31 +96,35 @@ fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
     let first = query.from.as_millis().max(day * DAY_MILLIS);
     let end = query.to.as_millis().min((day + 1) * DAY_MILLIS);
     let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
-    (first < end).then(|| (blocks(first), key::behind(&blocks(end - 1))))
+    (first < end).then(|| (blocks(first), key::prefix_end(&blocks(end - 1))))
 }
 
 /// The header of a group or block, if it can contain results of the query.
-fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Head>, Cause> {
-    let head = results::Head::read(value).map_err(unreadable("result group"))?;
+fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Header>, Cause> {
+    let head = results::Header::read(value).map_err(unreadable("result group"))?;
     let overlaps = head.earliest < query.to && head.latest >= query.from;
-    Ok((overlaps && head.names(query.monitor)).then_some(head))
+    Ok((overlaps && head.contains(query.monitor)).then_some(head))
 }
 
 fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
         if matching_head(value, query)?.is_some() {
-            take(value, query, &mut found)?;
+            collect_matching(value, query, &mut found)?;
         }
         Ok(Continue(()))
     })?;
     Ok(found)
 }
 
-fn take(value: &[u8], query: &ResultQuery, found: &mut Vec<RegionResult>) -> Result<(), Cause> {
+fn collect_matching(
+    value: &[u8],
+    query: &ResultQuery,
+    found: &mut Vec<RegionResult>,
+) -> Result<(), Cause> {
     let results = results::decode_where(value, |monitor| monitor == query.monitor);
     let results = results.map_err(unreadable("result group"))?;
-    found.extend(results.into_iter().filter(|r| query.takes(r)));
+    found.extend(results.into_iter().filter(|r| query.matches(r)));
     Ok(())
 }
 
@@ -148,7 +152,7 @@ fn sealed(
             }
         }
         newer = Some(hour);
-        take(value, query, found)?;
+        collect_matching(value, query, found)?;
         Ok(Continue(()))
     })?;
     if flow.is_continue() && has_enough(query, found, Time::from_millis(day * DAY_MILLIS)) {
@@ -253,12 +257,12 @@ pub(super) fn spans(
     to: Time,
 ) -> Result<Vec<AssignmentSpan>, Cause> {
     let prefix = key::spans(monitor);
-    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     let mut found = Vec::new();
     tables.scan(Table::Spans, range, false, |_, value| {
         let span: AssignmentSpan =
             record::decode(value).map_err(unreadable(AssignmentSpan::NAME))?;
-        found.extend(span.touches(from, to).then_some(span));
+        found.extend(span.overlaps(from, to).then_some(span));
         Ok(Continue(()))
     })?;
     Ok(found)

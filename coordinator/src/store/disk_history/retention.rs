@@ -67,7 +67,7 @@ fn expire_batch(
         let (owner, time) = parts.ok_or_else(|| Cause::new("a log entry has no timestamp"))?;
         if key::time_of(time) >= Some(before) {
             // The `default` project has no prefix, and comes last.
-            next = Some(key::behind(owner)).filter(|it| !it.is_empty());
+            next = Some(key::prefix_end(owner)).filter(|it| !it.is_empty());
         } else if puts.len() == BATCH_MAX {
             next = Some(key.to_vec());
         } else {

@@ -75,7 +75,7 @@ fn choose(
         &*key::chunk(HistoryNo(applied.0.saturating_add(1))),
     );
     tables.scan(Table::Log, range, false, |key, value| {
-        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let head = results::Header::read(value).map_err(unreadable("result group"))?;
         let is_full = pass.results >= PASS_RESULTS || pass.bytes >= PASS_BYTES;
         if head.latest + SEAL_AGE > now || is_full {
             return Ok(Break(()));
@@ -128,7 +128,7 @@ fn partition(
         &*key::chunk(HistoryNo(last.0.saturating_add(1))),
     );
     tables.scan(Table::Log, range, false, |_, value| {
-        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let head = results::Header::read(value).map_err(unreadable("result group"))?;
         for one in results::decode(value).map_err(unreadable("result group"))? {
             // The last byte of an ID is random.
             let index = usize::from(one.result.monitor.as_bytes()[15]) % count;
@@ -173,7 +173,7 @@ fn write_blocks(
     for same in all.chunk_by(|a, b| hour(a) == hour(b)) {
         let by_monitor = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);
         let monitors = by_monitor.map(|results| results[0].result.monitor);
-        puts.extend(summaries::notes(tables, hour(&same[0]), monitors, now)?);
+        puts.extend(summaries::markers(tables, hour(&same[0]), monitors, now)?);
     }
     tables.write(puts, false)
 }

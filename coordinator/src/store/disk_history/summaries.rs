@@ -23,35 +23,35 @@ use crate::store::tables::{Put, Table, Tables};
 /// The metadata key for the time before which results were deleted.
 const RESULTS_FROM: &[u8] = b"results-from";
 /// The metadata key that is set once existing hours are marked. Older versions kept no summaries.
-const BEGUN: &[u8] = b"summaries";
+const INITIALIZED: &[u8] = b"summaries";
 /// The result limit of a step, which takes a few milliseconds and a few megabytes.
 const STEP_RESULTS: usize = 20_000;
 /// The monitor limit of a step, however few results they have.
 const STEP_MONITORS: usize = 500;
 
 /// Marks all existing hours of a store that has no summaries yet.
-pub(super) fn begin(tables: &dyn Tables) -> Result<(), Cause> {
-    if tables.get(Table::Meta, BEGUN)?.is_some() {
+pub(super) fn initialize(tables: &dyn Tables) -> Result<(), Cause> {
+    if tables.get(Table::Meta, INITIALIZED)?.is_some() {
         return Ok(());
     }
     let hours = tables.days().into_iter().flat_map(|day| {
         let first = Time::from_secs(day.saturating_mul(86_400));
         (0..24).map(move |hour| first + HOUR * hour)
     });
-    let mut puts: Vec<Put> = hours.map(whole).collect();
-    puts.push((Table::Meta, BEGUN.to_vec(), Some(Vec::new())));
+    let mut puts: Vec<Put> = hours.map(hour_marker).collect();
+    puts.push((Table::Meta, INITIALIZED.to_vec(), Some(Vec::new())));
     tables.write(puts, false)
 }
 
 /// Marks an hour for all monitors.
-fn whole(hour: Time) -> Put {
+fn hour_marker(hour: Time) -> Put {
     let resume_key = Vec::new();
     let key = key::unsummarised(hour);
     (Table::Unsummarised, key, Some(resume_key))
 }
 
 /// The markers to write with new blocks of an hour.
-pub(super) fn notes(
+pub(super) fn markers(
     tables: &dyn Tables,
     hour: Time,
     monitors: impl Iterator<Item = MonitorId>,
@@ -64,7 +64,7 @@ pub(super) fn notes(
     let existing = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
     Ok(match existing {
         Some(resume_key) if resume_key.is_empty() => Vec::new(),
-        None if !is_due(hour, now) => vec![whole(hour)],
+        None if !is_due(hour, now) => vec![hour_marker(hour)],
         _ => {
             let note = |monitor| key::unsummarised_of(hour, monitor);
             let note = |monitor| (Table::Unsummarised, note(monitor), Some(Vec::new()));
@@ -87,7 +87,12 @@ impl Step {
     }
 
     /// Summarizes one hour of one monitor.
-    fn take(&mut self, tables: &dyn Tables, monitor: MonitorId, hour: Time) -> Result<(), Cause> {
+    fn summarize_monitor(
+        &mut self,
+        tables: &dyn Tables,
+        monitor: MonitorId,
+        hour: Time,
+    ) -> Result<(), Cause> {
         let mut found = Vec::new();
         sealed(tables, monitor, hour, &mut found)?;
         self.results += found.len();
@@ -105,7 +110,7 @@ impl Step {
     }
 
     /// Summarizes an hour for all monitors, starting at the key `from` in the day's table.
-    fn take_all(
+    fn summarize_all(
         &mut self,
         tables: &dyn Tables,
         hour: Time,
@@ -123,7 +128,7 @@ impl Step {
                 self.puts.push((Table::Unsummarised, marker, None));
                 return Ok(());
             };
-            self.take(tables, monitor, hour)?;
+            self.summarize_monitor(tables, monitor, hour)?;
             from = next;
         }
         self.puts.push((Table::Unsummarised, marker, Some(from)));
@@ -135,7 +140,7 @@ impl Step {
 pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
     let mut due_markers = Vec::new();
     tables.scan(Table::Unsummarised, (&[], key::END), false, |key, from| {
-        let (hour, monitor) = parts(key)?;
+        let (hour, monitor) = parse_marker(key)?;
         if due_markers.len() == STEP_MONITORS || !is_due(hour, now) {
             return Ok(Break(()));
         }
@@ -148,9 +153,9 @@ pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
             break;
         }
         match monitor {
-            None => step.take_all(tables, hour, marker, from)?,
+            None => step.summarize_all(tables, hour, marker, from)?,
             Some(monitor) => {
-                step.take(tables, monitor, hour)?;
+                step.summarize_monitor(tables, monitor, hour)?;
                 step.puts.push((Table::Unsummarised, marker, None));
             }
         }
@@ -162,7 +167,7 @@ pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
     Ok(any)
 }
 
-fn parts(marker: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
+fn parse_marker(marker: &[u8]) -> Result<(Time, Option<MonitorId>), Cause> {
     key::unsummarised_parts(marker)
         .ok_or_else(|| Cause::new("a pending summary marker has no timestamp"))
 }
@@ -175,7 +180,7 @@ fn sealed(
     found: &mut Vec<Timing>,
 ) -> Result<(), Cause> {
     let prefix = key::blocks_of_hour(monitor, hour_of_day(hour));
-    let range = (prefix.as_slice(), &*key::behind(&prefix));
+    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Day(day_of(hour)), range, false, |_, value| {
         results::timings(value, monitor, found).map_err(unreadable("result block"))?;
         Ok(Continue(()))
@@ -216,8 +221,8 @@ fn logged(
     let mut found = Vec::new();
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
         let unreadable = unreadable("result group");
-        let head = results::Head::read(value).map_err(&unreadable)?;
-        if head.earliest < span.to && head.latest >= span.results_from && head.names(monitor) {
+        let head = results::Header::read(value).map_err(&unreadable)?;
+        if head.earliest < span.to && head.latest >= span.results_from && head.contains(monitor) {
             results::timings(value, monitor, &mut found).map_err(&unreadable)?;
         }
         Ok(Continue(()))
@@ -272,12 +277,12 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
     }
     let mut kept = day_of(time);
     tables.scan(Table::Unsummarised, (&[], key::END), false, |key, _| {
-        kept = kept.min(day_of(parts(key)?.0));
+        kept = kept.min(day_of(parse_marker(key)?.0));
         Ok(Break(()))
     })?;
     // Results in the log get their markers only when they are sealed.
     tables.scan(Table::Log, (&[], key::END), false, |_, value| {
-        let head = results::Head::read(value).map_err(unreadable("result group"))?;
+        let head = results::Header::read(value).map_err(unreadable("result group"))?;
         kept = kept.min(day_of(head.earliest));
         Ok(Continue(()))
     })?;
@@ -321,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_version_without_summaries_left_is_summarised() {
+    fn results_from_a_version_without_summaries_are_summarized() {
         let folder = tempfile::tempdir().unwrap();
         let tables: &dyn Tables = &FjallTables::open(folder.path()).unwrap();
         // More monitors than a step takes.
@@ -341,10 +346,12 @@ mod tests {
             existing.push((Table::Unsummarised, key.to_vec(), None));
             Ok(Continue(()))
         };
-        tables.scan(Table::Unsummarised, all, false, marker).unwrap();
+        tables
+            .scan(Table::Unsummarised, all, false, marker)
+            .unwrap();
         tables.write(existing, false).unwrap();
 
-        begin(tables).unwrap();
+        initialize(tables).unwrap();
         let mut steps = 0;
         while step(tables, now).unwrap() {
             steps += 1;
@@ -356,7 +363,7 @@ mod tests {
             assert_eq!(made, hours(tables, monitor, DAY_START), "{monitor}");
         }
         // It is done once.
-        begin(tables).unwrap();
+        initialize(tables).unwrap();
         assert!(!step(tables, now).unwrap());
     }
 }

@@ -16,7 +16,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, Span, outages};
 
 use super::pings::Pings;
-use crate::store::history::{day_of, deduplicate, is_due, kept_under, month_of};
+use crate::store::history::{day_of, deduplicate, index_time, is_due, month_of};
 use crate::store::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
     HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, SEAL_AGE,
@@ -115,7 +115,7 @@ impl HistoryStore for MemoryHistory {
         let inner = self.inner();
         let sealed = inner.results.values();
         let unsealed = inner.chunks.values().flat_map(|c| &c.results);
-        let found = sealed.chain(unsealed).filter(|r| query.takes(r));
+        let found = sealed.chain(unsealed).filter(|r| query.matches(r));
         Ok(query.select(found.cloned().collect()))
     }
 
@@ -130,7 +130,7 @@ impl HistoryStore for MemoryHistory {
         let sealed = sealed.map(|(key, one)| (one, inner.back_filled.contains(key)));
         let chunks = inner.chunks.values();
         let unsealed = chunks.flat_map(|c| c.results.iter().map(|one| (one, c.back_filled)));
-        let found = sealed.chain(unsealed).filter(|(one, _)| query.takes(one));
+        let found = sealed.chain(unsealed).filter(|(one, _)| query.matches(one));
         let mut found = found
             .map(|(one, late)| one.clone().recorded(late))
             .collect();
@@ -217,7 +217,7 @@ impl HistoryStore for MemoryHistory {
         self.health.check()?;
         let inner = self.inner();
         let spans = inner.spans.values();
-        let overlaps = |s: &&AssignmentSpan| s.monitor == monitor && s.touches(from, to);
+        let overlaps = |s: &&AssignmentSpan| s.monitor == monitor && s.overlaps(from, to);
         Ok(spans.filter(overlaps).cloned().collect())
     }
 
@@ -260,7 +260,7 @@ impl HistoryStore for MemoryHistory {
 
     async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError> {
         self.health.check()?;
-        Ok(self.inner().pings.of(heartbeat, limit))
+        Ok(self.inner().pings.recent(heartbeat, limit))
     }
 
     async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError> {
@@ -450,6 +450,6 @@ impl Inner {
                 return;
             }
         }
-        self.marks.insert((kept_under(&mark), mark.what), mark);
+        self.marks.insert((index_time(&mark), mark.what), mark);
     }
 }

@@ -8,7 +8,7 @@ use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::MonitorId;
 
 use crate::store::StoredPing;
-use crate::store::history::ping_place;
+use crate::store::history::ring_index;
 
 #[derive(Default)]
 pub(super) struct Pings {
@@ -23,7 +23,7 @@ impl Pings {
         let mut group = Vec::with_capacity(pings.len());
         for StoredPing { ping, body } in pings {
             self.bodies.extend(body.map(|body| (ping.seq, body)));
-            let key = (ping.heartbeat, ping_place(&ping));
+            let key = (ping.heartbeat, ring_index(&ping));
             self.ring.insert(key, ping.clone());
             group.push(ping);
         }
@@ -45,7 +45,7 @@ impl Pings {
         logged.take(limit).cloned().collect()
     }
 
-    pub(super) fn of(&self, heartbeat: MonitorId, limit: usize) -> Vec<Ping> {
+    pub(super) fn recent(&self, heartbeat: MonitorId, limit: usize) -> Vec<Ping> {
         let entries = self.ring.range((heartbeat, 0)..=(heartbeat, u8::MAX));
         let mut pings: Vec<_> = entries.map(|(_, ping)| ping.clone()).collect();
         pings.sort_by_key(|ping| Reverse(ping.n));

@@ -46,7 +46,7 @@ impl StateStore for MemoryState {
     async fn load(&self) -> Result<State, StoreError> {
         self.health.check()?;
         let mut state = self.inner().state.clone();
-        state.rejoin("state")?;
+        state.attach_open_incidents("state")?;
         Ok(state)
     }
 
@@ -54,7 +54,7 @@ impl StateStore for MemoryState {
         self.health.check()?;
         let state = self.inner().state.clone();
         let (epoch, commit) = (state.epoch, state.commit);
-        let writes = Writes::of(puts(state), &Plain).numbered(commit);
+        let writes = Writes::new(puts(state), &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
     }

@@ -23,7 +23,7 @@ use tokio_postgres::{AsyncMessage, Client, Config, Error};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::either::Either;
 
-use super::tls::Demand;
+use super::tls::Requirement;
 use super::url::{DatabaseUrl, Server};
 
 /// The oldest supported major version of PostgreSQL.
@@ -63,7 +63,7 @@ pub enum DatabaseError {
 }
 
 impl DatabaseError {
-    pub(super) fn is(&self, state: &str) -> bool {
+    pub(super) fn has_code(&self, state: &str) -> bool {
         matches!(self, Self::Statement { code, .. } if code == state)
     }
 }
@@ -97,7 +97,7 @@ impl Row {
         self.0.get(column)
     }
 
-    pub(super) fn is(&self, column: &str) -> bool {
+    pub(super) fn flag(&self, column: &str) -> bool {
         self.0.get(column)
     }
 
@@ -331,8 +331,8 @@ impl Database {
         let (stream, local) = socket(server).await.map_err(unavailable)?;
         let mut connected = config.connect_raw(stream, tls(server)).await;
         // As in libpq, optional TLS falls back to plaintext for a `hostnossl` rule.
-        if matches!(server.tls.demand, Demand::Prefer)
-            && !matches!(url.channel_binding, Demand::Require)
+        if matches!(server.tls.requirement, Requirement::Prefer)
+            && !matches!(url.channel_binding, Requirement::Require)
             && connected.as_ref().is_err_and(is_hba_rejection)
         {
             let (stream, _) = socket(server).await.map_err(unavailable)?;
@@ -363,7 +363,7 @@ impl Database {
             current_setting('synchronous_commit') = 'off' AS unsynced,
             current_setting('server_version_num')::bigint / 10000 AS version";
         for row in open.query(settings, &[], url).await? {
-            if row.is("read_only") {
+            if row.flag("read_only") {
                 return Err(unavailable("it is read-only"));
             }
             let version = row.int("version");
@@ -372,7 +372,7 @@ impl Database {
                     "it is PostgreSQL {version}; use {VERSION_MIN} or newer"
                 )));
             }
-            if row.is("unsynced") {
+            if row.flag("unsynced") {
                 let [role, _] = url.sql_names();
                 return Err(DatabaseError::Refused(format!(
                     "synchronous_commit is off, so a crash could lose acknowledged writes; run: \
@@ -421,18 +421,18 @@ fn config(url: &DatabaseUrl, server: &Server) -> Config {
     if let Some(options) = &url.options {
         config.options(options);
     }
-    config.ssl_mode(match server.tls.demand {
-        Demand::Disable => SslMode::Disable,
-        Demand::Prefer => SslMode::Prefer,
-        Demand::Require => SslMode::Require,
+    config.ssl_mode(match server.tls.requirement {
+        Requirement::Disable => SslMode::Disable,
+        Requirement::Prefer => SslMode::Prefer,
+        Requirement::Require => SslMode::Require,
     });
     if server.tls.direct {
         config.ssl_negotiation(SslNegotiation::Direct);
     }
     config.channel_binding(match url.channel_binding {
-        Demand::Disable => ChannelBinding::Disable,
-        Demand::Prefer => ChannelBinding::Prefer,
-        Demand::Require => ChannelBinding::Require,
+        Requirement::Disable => ChannelBinding::Disable,
+        Requirement::Prefer => ChannelBinding::Prefer,
+        Requirement::Require => ChannelBinding::Require,
     });
     config
 }

@@ -45,7 +45,7 @@ impl Lease {
     /// resumes from suspension.
     #[must_use]
     pub fn holds(&self) -> bool {
-        self.left().is_some()
+        self.remaining().is_some()
     }
 
     /// Runs a task only while the lease holds, if there is one. The lease is checked before each step,
@@ -63,7 +63,7 @@ impl Lease {
 
     /// Waits until the lease expires or ends.
     pub async fn over(&self) {
-        while let Some(left) = self.left() {
+        while let Some(left) = self.remaining() {
             self.ended
                 .run_until_cancelled(tokio::time::sleep(left))
                 .await;
@@ -79,7 +79,7 @@ impl Lease {
         self.hold().renewed(sent, moment(&self.clock));
     }
 
-    fn left(&self) -> Option<Duration> {
+    fn remaining(&self) -> Option<Duration> {
         let left = self.hold().left(moment(&self.clock));
         left.filter(|_| !self.ended.is_cancelled())
     }

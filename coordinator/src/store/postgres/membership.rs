@@ -129,7 +129,7 @@ impl Membership {
             return Err(DatabaseError::Refused(text.to_owned()));
         };
         for (line, row) in rows.iter().enumerate() {
-            self.seen.note(
+            self.seen.record(
                 line,
                 Claim {
                     term: row.int("claimed_in"),
@@ -141,7 +141,7 @@ impl Membership {
         Ok(Cluster {
             lease: StoredLease {
                 term: row.int("term"),
-                holder: row.is("held").then(|| identity(row)),
+                holder: row.flag("held").then(|| identity(row)),
                 format: format(row),
             },
             status: statuses
@@ -150,7 +150,7 @@ impl Membership {
             keys: row.bytes("keys").to_vec(),
             context: row.bytes("context").to_vec(),
             running: row.int("running"),
-            has_lost_commits: row.is("lost"),
+            has_lost_commits: row.flag("lost"),
             abandoned_for: Duration::from_secs(row.int("idle").try_into().unwrap_or(0)),
         })
     }
@@ -255,7 +255,7 @@ impl Membership {
         Ok(rows.first().map(|row| {
             let epoch = row.bytes("epoch").try_into().ok().map(Epoch::from_bytes);
             let mut lease = Lease::new(row.int("term"), epoch, sent, Arc::clone(&self.clock));
-            lease.follows_lost_commits = row.is("lost");
+            lease.follows_lost_commits = row.flag("lost");
             Arc::new(lease)
         }))
     }
@@ -302,7 +302,7 @@ impl Membership {
 
     /// Fences off former leaders, and returns the session for this term.
     pub async fn session(&self, lease: Arc<Lease>) -> Result<Arc<Session>, DatabaseError> {
-        Session::seize(&self.database, lease, self.seen.clone())
+        Session::acquire(&self.database, lease, self.seen.clone())
             .await
             .map(Arc::new)
     }
@@ -334,7 +334,7 @@ impl Session {
                     format: format(row),
                     settings: serde_json::from_str(row.text("settings")).unwrap_or_default(),
                 },
-                leads: row.is("leads"),
+                leads: row.flag("leads"),
                 since: time("since_ms"),
                 last_seen: time("seen_ms"),
                 silent_for: time("now_ms").since(time("seen_ms")),

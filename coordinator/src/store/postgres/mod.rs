@@ -52,9 +52,10 @@ pub async fn open(
             tree.commit(vec![first_write(epoch)], commit)?;
         }
         let tables = Arc::new(PostgresTables::open(session)?);
-        let history = DiskHistory::on(tables, None, Failure::in_database("history"))?;
+        let history = DiskHistory::with_tables(tables, None, Failure::in_database("history"))?;
         history.number_above(tree.applied()?);
-        let state = DiskState::on(Box::new(tree), commit, seal, Failure::in_database("state"))?;
+        let state =
+            DiskState::with_tree(Box::new(tree), commit, seal, Failure::in_database("state"))?;
         Ok(Stores::new(Arc::new(state), Arc::new(history)))
     };
     let opened = tokio::task::spawn_blocking(open).await;

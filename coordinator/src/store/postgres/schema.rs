@@ -39,7 +39,7 @@ END $$";
 
 /// Selects the statements that would grant this role its missing privileges. The role must own the
 /// tables to drop expired days.
-const MISSING_RIGHTS: &str = "
+const MISSING_PRIVILEGES: &str = "
     SELECT format('GRANT USAGE, CREATE ON SCHEMA vigilmon TO %I;', current_user) AS remedy
       FROM pg_namespace WHERE nspname = 'vigilmon'
        AND NOT (has_schema_privilege(oid, 'USAGE') AND has_schema_privilege(oid, 'CREATE'))
@@ -49,7 +49,7 @@ const MISSING_RIGHTS: &str = "
 
 /// Checks the privileges, and creates the tables if necessary.
 pub(super) async fn prepare(connection: &mut Connection) -> Result<(), DatabaseError> {
-    let missing = connection.query(MISSING_RIGHTS, &[], TIMEOUT).await?;
+    let missing = connection.query(MISSING_PRIVILEGES, &[], TIMEOUT).await?;
     if !missing.is_empty() {
         let remedies: Vec<&str> = missing.iter().map(|row| row.text("remedy")).collect();
         let remedies = remedies.join("\n  ");

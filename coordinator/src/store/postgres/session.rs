@@ -38,7 +38,7 @@ const CLAIMS_KEPT: i64 = 1000;
 
 /// An independent sequence of claims (`line` in SQL). Writes to different logs run concurrently.
 #[derive(Clone, Copy)]
-pub(super) enum Line {
+pub(super) enum ClaimLog {
     State,
     History,
     /// Sealing and summarizing, whose writes are large and not latency-sensitive.
@@ -56,7 +56,7 @@ pub(super) struct Claim {
 pub(super) struct SeenClaims(Arc<std::sync::Mutex<[Claim; 3]>>);
 
 impl SeenClaims {
-    pub(super) fn note(&self, line: usize, claim: Claim) {
+    pub(super) fn record(&self, line: usize, claim: Claim) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all[line] = all[line].max(claim);
     }
@@ -90,7 +90,7 @@ struct Writer {
 
 impl Session {
     /// Claims the next number of each log, after which no former leader can write.
-    pub(super) async fn seize(
+    pub(super) async fn acquire(
         database: &Arc<Database>,
         lease: Arc<Lease>,
         seen: SeenClaims,
@@ -117,9 +117,12 @@ impl Session {
             let mut writer = writer.lock().await;
             let values = [Int(line), Int(session.lease.term)];
             let rows = loop {
-                match session.retried(&mut writer.connection, sql, &values).await {
+                match session
+                    .query_with_retry(&mut writer.connection, sql, &values)
+                    .await
+                {
                     // The former leader has written once more.
-                    Err(error) if error.is(UNIQUE_VIOLATION) => {}
+                    Err(error) if error.has_code(UNIQUE_VIOLATION) => {}
                     other => break other.map_err(|error| session.fail(error))?,
                 }
             };
@@ -167,10 +170,10 @@ impl Session {
             && self.lease.holds()
             && free.connect().await.is_ok()
         {
-            return self.retried(&mut free, sql, values).await;
+            return self.query_with_retry(&mut free, sql, values).await;
         }
         // The role's connection limit may not allow all readers.
-        self.retried(&mut *self.readers[0].lock().await, sql, values)
+        self.query_with_retry(&mut *self.readers[0].lock().await, sql, values)
             .await
     }
 
@@ -190,14 +193,14 @@ impl Session {
     }
 
     /// The commit number stored with a log's last claim. Blocks.
-    pub(super) fn upto(&self, line: Line) -> i64 {
+    pub(super) fn upto(&self, line: ClaimLog) -> i64 {
         self.writers[line as usize].blocking_lock().upto
     }
 
     /// Applies the changes atomically, unless another coordinator has become the leader.
     pub(super) async fn write(
         &self,
-        line: Line,
+        line: ClaimLog,
         upto: i64,
         tables: &[(String, &Changes)],
     ) -> Result<(), DatabaseError> {
@@ -208,10 +211,13 @@ impl Session {
         };
         let mut values = vec![Int(line as i64), Int(claim.no), Int(claim.term), Int(upto)];
         let sql = statement(tables, &mut values);
-        let claimed = match self.retried(&mut writer.connection, &sql, &values).await {
-            Err(error) if error.is(UNIQUE_VIOLATION) => {
+        let claimed = match self
+            .query_with_retry(&mut writer.connection, &sql, &values)
+            .await
+        {
+            Err(error) if error.has_code(UNIQUE_VIOLATION) => {
                 let ours = "SELECT FROM vigilmon.claim WHERE line = $1 AND no = $2 AND term = $3";
-                self.retried(&mut writer.connection, ours, &values[..3])
+                self.query_with_retry(&mut writer.connection, ours, &values[..3])
                     .await?
             }
             other => other?,
@@ -220,17 +226,18 @@ impl Session {
             return Err(DatabaseError::TermOver);
         }
         (writer.no, writer.upto) = (claim.no, upto);
-        self.seen.note(line as usize, claim);
+        self.seen.record(line as usize, claim);
         if claim.no % CLAIMS_KEPT == 0 {
             let prune = "DELETE FROM vigilmon.claim WHERE line = $1 AND no < $2";
             let values = [Int(line as i64), Int(claim.no - CLAIMS_KEPT)];
-            self.retried(&mut writer.connection, prune, &values).await?;
+            self.query_with_retry(&mut writer.connection, prune, &values)
+                .await?;
         }
         Ok(())
     }
 
     /// Retries a statement until the server responds. Ends the term if the retries are exhausted.
-    async fn retried(
+    async fn query_with_retry(
         &self,
         connection: &mut Connection,
         sql: &str,

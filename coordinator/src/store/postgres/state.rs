@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::connection::Value::{Bytes, Int};
 use super::connection::{Row, Value};
-use super::session::{Changes, Line, Session};
+use super::session::{Changes, ClaimLog, Session};
 use crate::store::disk_state::Tree;
 use crate::store::error::Cause;
 use crate::store::record::state::{Write, applied_key, commit_key, number, read_number};
@@ -19,7 +19,7 @@ pub(in crate::store) struct PostgresTree(pub(in crate::store) Arc<Session>);
 
 impl PostgresTree {
     pub(super) fn last_commit(&self) -> CommitNo {
-        CommitNo(self.0.upto(Line::State).cast_unsigned())
+        CommitNo(self.0.upto(ClaimLog::State).cast_unsigned())
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
@@ -48,7 +48,7 @@ impl Tree for PostgresTree {
         changes.remove(&commit_key());
         let tables = [(TABLE.to_owned(), &changes)];
         self.0
-            .wait(self.0.write(Line::State, last.0.cast_signed(), &tables))
+            .wait(self.0.write(ClaimLog::State, last.0.cast_signed(), &tables))
     }
 
     fn entries(&self) -> Result<Vec<Entry>, Cause> {

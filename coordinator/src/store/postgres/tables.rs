@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::connection::Value::{Bytes, Int};
 use super::connection::{LOCK_NOT_AVAILABLE, Row, UNDEFINED_TABLE};
 use super::schema;
-use super::session::{Changes, Line, Session};
+use super::session::{Changes, ClaimLog, Session};
 use crate::store::error::Cause;
-use crate::store::tables::{END, Put, Show, Table, Tables};
+use crate::store::tables::{END, Put, Table, Tables, Visitor};
 
 const PREFIX: &str = "history_";
 /// The row count of a scan's first page, where most scans end. Pages grow until they reach
@@ -104,7 +104,7 @@ impl PostgresTables {
         self.session.wait(async {
             match self.session.query(&sql, &values).await {
                 // The day's table was dropped concurrently.
-                Err(error) if error.is(UNDEFINED_TABLE) => Ok(Vec::new()),
+                Err(error) if error.has_code(UNDEFINED_TABLE) => Ok(Vec::new()),
                 other => other,
             }
         })
@@ -115,7 +115,7 @@ impl PostgresTables {
         table: Table,
         (from, to): (&[u8], &[u8]),
         is_reverse: bool,
-        show: &mut Show<'_>,
+        show: &mut Visitor<'_>,
     ) -> Result<ControlFlow<()>, Cause> {
         let (mut from, mut to) = (from.to_vec(), to.to_vec());
         let mut page_size = PAGE_FIRST;
@@ -158,9 +158,9 @@ impl Tables for PostgresTables {
             lock(&self.existing).insert(table);
         }
         let line = if is_synced {
-            Line::History
+            ClaimLog::History
         } else {
-            Line::Background
+            ClaimLog::Background
         };
         let tables: Vec<_> = changes
             .iter()
@@ -185,7 +185,7 @@ impl Tables for PostgresTables {
         table: Table,
         (from, to): (&[u8], &[u8]),
         is_reverse: bool,
-        show: &mut Show<'_>,
+        show: &mut Visitor<'_>,
     ) -> Result<(), Cause> {
         let mut recent = Vec::new();
         if table == Table::Log && !is_reverse {
@@ -224,7 +224,7 @@ impl Tables for PostgresTables {
                 .await
             {
                 Ok(_) => drop(lock(&self.existing).remove(&table)),
-                Err(error) if error.is(LOCK_NOT_AVAILABLE) => {}
+                Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => {}
                 Err(error) => return Err(error),
             }
             Ok(())

@@ -36,14 +36,14 @@ static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
 
 /// Whether TLS or channel binding is used.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Demand {
+pub(super) enum Requirement {
     Disable,
     Prefer,
     Require,
 }
 
-impl Demand {
-    pub(super) fn of(mode: &str) -> Self {
+impl Requirement {
+    pub(super) fn from_mode(mode: &str) -> Self {
         match mode {
             "disable" => Self::Disable,
             "allow" | "prefer" => Self::Prefer,
@@ -55,7 +55,7 @@ impl Demand {
 /// The TLS settings for one server.
 #[derive(Clone, Debug)]
 pub(super) struct Tls {
-    pub(super) demand: Demand,
+    pub(super) requirement: Requirement,
     /// `sslnegotiation=direct`: start the handshake without an `SSLRequest`.
     pub(super) direct: bool,
     pub(super) config: ClientConfig,
@@ -134,7 +134,7 @@ impl Files {
             config.alpn_protocols = vec![b"postgresql".to_vec()];
         }
         Tls {
-            demand: Demand::of(mode),
+            requirement: Requirement::from_mode(mode),
             direct,
             config,
         }
@@ -196,7 +196,11 @@ impl ServerCertVerifier for Verifier {
         {
             let mut custom_roots = RootCertStore::empty();
             custom_roots.add_parsable_certificates(trusted.iter().cloned());
-            let roots = if trusted.is_empty() { &*SYSTEM } else { &custom_roots };
+            let roots = if trusted.is_empty() {
+                &*SYSTEM
+            } else {
+                &custom_roots
+            };
             verify_server_cert_signed_by_trust_anchor(
                 &parsed()?,
                 roots,

@@ -12,11 +12,11 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 
-use super::tls::{self, Demand, Tls};
+use super::tls::{self, Requirement, Tls};
 
 const PORT: u16 = 5432;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const SHAPE: &str = "use postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+const FORMAT_HINT: &str = "use postgres://USER:PASSWORD@HOST:PORT/DATABASE";
 /// Characters that are percent-encoded when a socket directory is displayed.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
@@ -70,7 +70,7 @@ pub struct DatabaseUrl {
     pub(super) database: Option<String>,
     pub(super) application_name: String,
     pub(super) options: Option<String>,
-    pub(super) channel_binding: Demand,
+    pub(super) channel_binding: Requirement,
     pub(super) connect_timeout: Duration,
 }
 
@@ -105,7 +105,11 @@ impl DatabaseUrl {
         let text = text.trim().trim_matches(['"', '\'']);
         let (scheme, rest) = text.split_once("://").unwrap_or_default();
         if !["postgres", "postgresql"].contains(&scheme.to_ascii_lowercase().as_str()) {
-            problems.add(place, "must start with postgres:// or postgresql://", SHAPE);
+            problems.add(
+                place,
+                "must start with postgres:// or postgresql://",
+                FORMAT_HINT,
+            );
             return Err(problems);
         }
         let (credentials, rest) = split_credentials(rest);
@@ -175,7 +179,7 @@ impl DatabaseUrl {
                     let tls = files.tls(mode, direct);
                     servers.push(Server { host, port, tls });
                 }
-                Err(message) => problems.add(place, message, SHAPE),
+                Err(message) => problems.add(place, message, FORMAT_HINT),
             }
         }
         let connect_timeout = match get("connect_timeout").map(str::parse::<u16>) {
@@ -197,7 +201,7 @@ impl DatabaseUrl {
             database: get("dbname").or(get("user")).map(str::to_owned),
             application_name: get("application_name").unwrap_or("vigilmon").to_owned(),
             options: get("options").map(str::to_owned),
-            channel_binding: Demand::of(get("channel_binding").unwrap_or("prefer")),
+            channel_binding: Requirement::from_mode(get("channel_binding").unwrap_or("prefer")),
             connect_timeout,
         })
     }
@@ -252,7 +256,10 @@ fn parameters(query: &str, place: &str, problems: &mut Problems) -> BTreeMap<&'s
         let value = decoded(value);
         if allowed.is_empty() {
             params.insert(name, value);
-        } else if let Some(word) = allowed.iter().find(|word| word.eq_ignore_ascii_case(&value)) {
+        } else if let Some(word) = allowed
+            .iter()
+            .find(|word| word.eq_ignore_ascii_case(&value))
+        {
             params.insert(name, (*word).to_owned());
         } else {
             // What follows a wrong separator may be the password.

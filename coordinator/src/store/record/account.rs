@@ -5,7 +5,7 @@ use vigilmon_common::account::{
 };
 use vigilmon_common::id::ProjectId;
 
-use super::{Invalid, Stored, digest, id, pb, raw, time, word};
+use super::{Invalid, Stored, digest, id, parse_field, pb, raw, time};
 
 impl Stored for Account {
     type Message = pb::Account;
@@ -31,7 +31,7 @@ impl Stored for Account {
 
     fn from_message(m: pb::Account) -> Result<Self, Invalid> {
         Ok(Self {
-            email: word(&m.email)?,
+            email: parse_field(&m.email)?,
             password_hash: m.password_hash,
             totp: m.totp.map(|totp| Totp {
                 sealed_secret: totp.sealed_secret.to_vec(),
@@ -65,8 +65,8 @@ impl Stored for Member {
     fn from_message(m: pb::Member) -> Result<Self, Invalid> {
         Ok(Self {
             project: id(&m.project, ProjectId::from_bytes)?,
-            email: word(&m.email)?,
-            role: word(&m.role)?,
+            email: parse_field(&m.email)?,
+            role: parse_field(&m.role)?,
             invitation: m.invitation.map(Invitation::from_message).transpose()?,
             created_at: time(m.created_ms),
         })
@@ -110,7 +110,7 @@ impl Stored for Session {
     fn from_message(m: pb::AccountSession) -> Result<Self, Invalid> {
         Ok(Self {
             digest: digest(&m.digest)?,
-            email: word(&m.email)?,
+            email: parse_field(&m.email)?,
             created_at: time(m.created_ms),
             used_at: time(m.used_ms),
         })
@@ -135,7 +135,7 @@ impl Stored for Link {
         let purpose = purposes.find(|it| it.as_str() == m.purpose);
         Ok(Self {
             digest: digest(&m.digest)?,
-            email: word(&m.email)?,
+            email: parse_field(&m.email)?,
             purpose: purpose.ok_or_else(|| Invalid::new("its purpose is unknown"))?,
             expires_at: time(m.expires_ms),
         })

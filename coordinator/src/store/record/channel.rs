@@ -11,7 +11,7 @@ use vigilmon_common::notify::zone::Zone;
 
 use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
-use super::{Invalid, Stored, id, name, pb, project, raw, required, time, word};
+use super::{Invalid, Stored, id, name, parse_field, pb, project, raw, required, time};
 
 impl Stored for Channel {
     type Message = pb::Channel;
@@ -133,7 +133,7 @@ impl Stored for Route {
             severity: m
                 .severity
                 .iter()
-                .map(|s| word(s))
+                .map(|s| parse_field(s))
                 .collect::<Result<_, _>>()?,
             labels: composed_values(m.labels),
             monitors: m
@@ -142,7 +142,11 @@ impl Stored for Route {
                 .map(|n| name(n))
                 .collect::<Result<_, _>>()?,
             events: m.events,
-            scopes: m.scopes.iter().map(|s| word(s)).collect::<Result<_, _>>()?,
+            scopes: m
+                .scopes
+                .iter()
+                .map(|s| parse_field(s))
+                .collect::<Result<_, _>>()?,
             to: m.to.iter().map(channel).collect::<Result<_, _>>()?,
             remind: m.remind_ms.map(Duration::from_millis),
             then: m.then.iter().map(step).collect::<Result<_, _>>()?,

@@ -17,7 +17,8 @@ use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
 use super::{
-    Invalid, Stored, dependencies, id, millis, pb, project, raw, region, required, time, word,
+    Invalid, Stored, dependencies, id, millis, parse_field, pb, project, raw, region, required,
+    time,
 };
 
 impl Stored for Incident {
@@ -44,7 +45,7 @@ impl Stored for Incident {
             resolution: self.resolution.map(|r| r.to_string()),
             acknowledged_by: self.acknowledged_by.clone(),
             transitions: self.transitions.iter().map(transition_message).collect(),
-            told: self.told.iter().map(told_message).collect(),
+            told: self.told.iter().map(notified_channel_message).collect(),
             up_spans: self.up_spans.ended.iter().map(span).collect(),
             up_since_ms: millis(self.up_spans.since),
             latest_reason: self.latest.reason.as_ref().map(reason_message),
@@ -63,12 +64,12 @@ impl Stored for Incident {
     fn from_message(m: pb::Incident) -> Result<Self, Invalid> {
         let span = |span: &pb::UpSpan| (time(span.from_ms), time(span.to_ms));
         let transitions = m.transitions.into_iter().map(transition);
-        let resolution = m.resolution.as_deref().map(word).transpose()?;
+        let resolution = m.resolution.as_deref().map(parse_field).transpose()?;
         Ok(Self {
             id: id(&m.id, IncidentId::from_bytes)?,
-            scope: word(&m.scope)?,
-            severity: word(&m.severity)?,
-            status: word(&m.status)?,
+            scope: parse_field(&m.scope)?,
+            severity: parse_field(&m.severity)?,
+            status: parse_field(&m.status)?,
             subject: subject(required(m.subject, "subject")?)?,
             named: m
                 .named
@@ -83,7 +84,11 @@ impl Stored for Incident {
             resolution,
             acknowledged_by: m.acknowledged_by,
             transitions: transitions.collect::<Result<_, _>>()?,
-            told: m.told.into_iter().map(told).collect::<Result<_, _>>()?,
+            told: m
+                .told
+                .into_iter()
+                .map(notified_channel)
+                .collect::<Result<_, _>>()?,
             up_spans: Box::new(UpSpans {
                 ended: m.up_spans.iter().map(span).collect(),
                 since: m.up_since_ms.map(time),
@@ -174,7 +179,7 @@ pub(super) fn reason_message(reason: &Reason) -> pb::Reason {
 
 pub(super) fn reason(m: pb::Reason) -> Result<Reason, Invalid> {
     Ok(Reason {
-        code: word(&m.code)?,
+        code: parse_field(&m.code)?,
         text: m.text,
         status_code: m.status_code.map(status).transpose()?,
     })
@@ -211,11 +216,11 @@ fn evidence_message(e: &Evidence) -> pb::Evidence {
 fn transition(m: pb::Transition) -> Result<Transition, Invalid> {
     Ok(Transition {
         seq: m.seq,
-        kind: word(&m.kind)?,
+        kind: parse_field(&m.kind)?,
         at: time(m.at_ms),
         by: m.by,
         note: m.note,
-        scope: word(&m.scope)?,
+        scope: parse_field(&m.scope)?,
         since: m.since_ms.map(time),
         evidence: m.evidence.map(evidence).transpose()?,
     })
@@ -272,7 +277,7 @@ fn heartbeat(m: pb::HeartbeatFacts) -> Result<HeartbeatFacts, Invalid> {
         None => Schedule::Cron(Cron::parse(&m.cron, &m.time_zone).map_err(Invalid::new)?),
     };
     Ok(HeartbeatFacts {
-        state: word(&m.state)?,
+        state: parse_field(&m.state)?,
         schedule,
         grace: Duration::from_millis(m.grace_ms),
         last_ping_at: m.last_ping_ms.map(time),
@@ -315,7 +320,7 @@ fn region_evidence(m: pb::RegionEvidence) -> Result<RegionEvidence, Invalid> {
     let agents = m.agents.into_iter().map(agent);
     Ok(RegionEvidence {
         region: region(&m.region)?,
-        standing: word(&m.standing)?,
+        standing: parse_field(&m.standing)?,
         confirmed: m.confirmed,
         because: m.because,
         agents: agents.collect::<Result<_, Invalid>>()?,
@@ -355,7 +360,7 @@ fn scheduled(m: &pb::ScheduledRow) -> Result<ScheduledRow, Invalid> {
     })
 }
 
-fn told_message(t: &NotifiedChannel) -> pb::Told {
+fn notified_channel_message(t: &NotifiedChannel) -> pb::Told {
     pb::Told {
         channel: raw(t.channel.as_bytes()),
         events: t.events.clone(),
@@ -363,7 +368,7 @@ fn told_message(t: &NotifiedChannel) -> pb::Told {
     }
 }
 
-fn told(m: pb::Told) -> Result<NotifiedChannel, Invalid> {
+fn notified_channel(m: pb::Told) -> Result<NotifiedChannel, Invalid> {
     Ok(NotifiedChannel {
         channel: id(&m.channel, ChannelId::from_bytes)?,
         events: m.events,

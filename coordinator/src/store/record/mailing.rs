@@ -12,7 +12,10 @@ use super::pb::mailing_job::Event as EventMessage;
 use super::{Invalid, Stored, decode, id, millis, pb, raw, required, time};
 
 /// The record at a key, with the page that it belongs to.
-pub(super) fn of_page<T: Stored>(key: &[u8], value: &[u8]) -> Result<(StatusPageId, T), Invalid> {
+pub(super) fn decode_with_page<T: Stored>(
+    key: &[u8],
+    value: &[u8],
+) -> Result<(StatusPageId, T), Invalid> {
     Ok((id(key, StatusPageId::from_bytes)?, decode(value)?))
 }
 

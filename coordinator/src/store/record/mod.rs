@@ -117,7 +117,7 @@ fn halves(monitor: MonitorId) -> (u64, u64) {
     (half(high), half(low))
 }
 
-fn of_halves(high: u64, low: u64) -> MonitorId {
+fn from_halves(high: u64, low: u64) -> MonitorId {
     let both = u128::from(high) << 64 | u128::from(low);
     MonitorId::from_bytes(both.to_be_bytes())
 }
@@ -139,7 +139,7 @@ fn region(text: &str) -> Result<Region, Invalid> {
 }
 
 /// Parses a value that is stored as a string, such as an enum variant.
-fn word<W: std::str::FromStr<Err: std::fmt::Display>>(text: &str) -> Result<W, Invalid> {
+fn parse_field<W: std::str::FromStr<Err: std::fmt::Display>>(text: &str) -> Result<W, Invalid> {
     text.parse().map_err(Invalid::new)
 }
 

@@ -165,7 +165,9 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
             .said
             .map_or("", |last_status| last_status.status.as_str())
             .to_owned(),
-        status_since_ms: durable.said.map_or(0, |last_status| last_status.since.as_millis()),
+        status_since_ms: durable
+            .said
+            .map_or(0, |last_status| last_status.since.as_millis()),
         changes_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
         flapping_told_ms: super::millis(flapping.told_at),
         held_since_ms: super::millis(flapping.held_since),
@@ -203,7 +205,10 @@ fn warned(
 ) -> Result<Warned, Invalid> {
     let degraded = degraded.map(|slow| -> Result<DegradedWarning, Invalid> {
         let severity = slow.severity.parse();
-        let notified = slow.told.iter().map(|notified| id(notified, ChannelId::from_bytes));
+        let notified = slow
+            .told
+            .iter()
+            .map(|notified| id(notified, ChannelId::from_bytes));
         Ok(DegradedWarning {
             id: id(&slow.id, WarningId::from_bytes)?,
             seq: slow.seq,

@@ -54,7 +54,7 @@ impl Stored for Ping {
 
     fn from_message(m: pb::Ping) -> Result<Self, Invalid> {
         Ok(Self {
-            heartbeat: super::of_halves(m.heartbeat_high, m.heartbeat_low),
+            heartbeat: super::from_halves(m.heartbeat_high, m.heartbeat_low),
             seq: m.seq,
             n: m.n,
             // Older records have no total, and each represents one ping.
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_signal_has_a_number_of_its_own() {
+    fn every_signal_has_a_unique_code() {
         let exits = (0..=u8::MAX).map(Signal::Exit);
         let words = [Signal::Success, Signal::Start, Signal::Fail, Signal::Log];
         for (code, expected) in (0..).zip(words.into_iter().chain(exits)) {

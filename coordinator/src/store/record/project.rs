@@ -7,7 +7,7 @@ use vigilmon_common::id::ProjectId;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::project::{Overrides, Project, ProjectName};
 
-use super::{Invalid, Stored, id, pb, raw, time, word};
+use super::{Invalid, Stored, id, parse_field, pb, raw, time};
 
 impl Stored for Project {
     type Message = pb::Project;
@@ -31,7 +31,7 @@ impl Stored for Project {
         Ok(Self {
             id: id(&m.id, ProjectId::from_bytes)?,
             name: ProjectName::parse(&m.name).map_err(Invalid::new)?,
-            plan: word(&m.plan)?,
+            plan: parse_field(&m.plan)?,
             overrides: Overrides {
                 monitors: m.max_monitors,
                 min_every: m.min_every_ms.map(Duration::from_millis),

@@ -15,7 +15,7 @@ use vigilmon_common::time::Time;
 
 use super::incident::{reason, reason_message, status};
 use super::{
-    Invalid, frame, halves, id, millis, of_halves, pb, raw, region, required, time, unframe,
+    Invalid, frame, from_halves, halves, id, millis, pb, raw, region, required, time, unframe,
 };
 use crate::store::RegionResult;
 
@@ -82,7 +82,7 @@ pub(in crate::store) fn timings(
 }
 
 /// A group's metadata, which can be decoded without its results.
-pub(in crate::store) struct Head {
+pub(in crate::store) struct Header {
     /// The earliest start.
     pub(in crate::store) earliest: Time,
     /// The latest start.
@@ -92,7 +92,7 @@ pub(in crate::store) struct Head {
     columns: pb::ResultsHead,
 }
 
-impl Head {
+impl Header {
     pub(in crate::store) fn read(bytes: &[u8]) -> Result<Self, Invalid> {
         let columns: pb::ResultsHead = unframe(bytes)?;
         Ok(Self {
@@ -105,7 +105,7 @@ impl Head {
     }
 
     /// Whether there is a result of this monitor.
-    pub(in crate::store) fn names(&self, monitor: MonitorId) -> bool {
+    pub(in crate::store) fn contains(&self, monitor: MonitorId) -> bool {
         let (high, low) = halves(monitor);
         let (highs, lows) = (&self.columns.monitor_high, &self.columns.monitor_low);
         match (highs.as_slice(), lows.as_slice()) {
@@ -143,7 +143,7 @@ fn to_columns<'a>(results: impl ExactSizeIterator<Item = &'a RegionResult> + Clo
         region: region.to_string(),
     };
     columns.sources = sources.into_iter().map(source).collect();
-    squeeze_all(&mut columns);
+    collapse_constant_columns(&mut columns);
     columns
 }
 
@@ -207,7 +207,7 @@ fn push(columns: &mut pb::Results, index: u32, result: &CheckResult) {
     }
 }
 
-fn squeeze_all(columns: &mut pb::Results) {
+fn collapse_constant_columns(columns: &mut pb::Results) {
     fn squeeze<T: Copy + PartialEq>(column: &mut Vec<T>) {
         if let Some((first, rest)) = column.split_first()
             && rest.iter().all(|value| value == first)
@@ -331,7 +331,7 @@ impl<'a> Rows<'a> {
     }
 
     fn monitor(&self, index: usize) -> MonitorId {
-        of_halves(self.monitor_high.at(index), self.monitor_low.at(index))
+        from_halves(self.monitor_high.at(index), self.monitor_low.at(index))
     }
 
     fn started(&self, index: usize) -> Time {

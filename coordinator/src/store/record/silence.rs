@@ -6,7 +6,7 @@ use vigilmon_common::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use vigilmon_common::id::{ChannelId, SilenceId};
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 
-use super::{Invalid, Stored, id, millis, name, pb, project, raw, time, word};
+use super::{Invalid, Stored, id, millis, name, parse_field, pb, project, raw, time};
 
 impl Stored for Silence {
     type Message = pb::Silence;
@@ -67,7 +67,7 @@ impl Stored for Silence {
                 end: m
                     .until
                     .as_deref()
-                    .map(word)
+                    .map(parse_field)
                     .transpose()?
                     .map_or(End::After(span), End::At),
             },
@@ -93,7 +93,7 @@ impl Stored for Silence {
             severity: m
                 .severity
                 .iter()
-                .map(|one| word(one))
+                .map(|one| parse_field(one))
                 .collect::<Result<_, _>>()?,
             channels: channels.collect::<Result<_, _>>()?,
             schedule,

@@ -21,7 +21,7 @@ use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
     status_page, time, unframe,
 };
-use crate::store::change::incident_gone;
+use crate::store::change::missing_incident_error;
 use crate::store::{
     Change, CommitNo, Entry, HistoryNo, HistoryRecord, PendingId, PendingRecord, PingKeyRecord,
     State, StoreError,
@@ -126,7 +126,7 @@ fn fleet(table: Table, id: &[u8]) -> Vec<u8> {
     key(FLEET_SHARD, table, id)
 }
 
-fn of_monitor(table: Table, monitor: MonitorId) -> Vec<u8> {
+fn monitor_key(table: Table, monitor: MonitorId) -> Vec<u8> {
     key(identity::shard(monitor), table, monitor.as_bytes())
 }
 
@@ -145,7 +145,7 @@ pub(in crate::store) struct Writes {
 }
 
 impl Writes {
-    pub(in crate::store) fn of(changes: Vec<Change>, seal: &dyn Seal) -> Self {
+    pub(in crate::store) fn new(changes: Vec<Change>, seal: &dyn Seal) -> Self {
         let mut all = Self {
             writes: Vec::with_capacity(changes.len() + 1),
             pending: Vec::new(),
@@ -217,25 +217,25 @@ impl Writes {
         match change {
             Change::PutMonitor(m) => {
                 let value = monitor::encode(&m, seal);
-                self.writes.push((of_monitor(Monitor, m.id), Some(value)));
+                self.writes.push((monitor_key(Monitor, m.id), Some(value)));
             }
             Change::RemoveMonitor(id) => {
-                self.remove(of_monitor(Monitor, id));
-                self.remove(of_monitor(Durable, id));
+                self.remove(monitor_key(Monitor, id));
+                self.remove(monitor_key(Durable, id));
             }
             Change::PutDurable(id, durable) => {
                 let value = frame(&monitor::durable_message(&durable));
-                self.writes.push((of_monitor(Durable, id), Some(value)));
+                self.writes.push((monitor_key(Durable, id), Some(value)));
             }
-            Change::PutHeartbeat(h) => self.put(of_monitor(Heartbeat, h.id), &*h),
+            Change::PutHeartbeat(h) => self.put(monitor_key(Heartbeat, h.id), &*h),
             Change::RemoveHeartbeat(id) => {
-                self.remove(of_monitor(Heartbeat, id));
-                self.remove(of_monitor(HeartbeatDurable, id));
+                self.remove(monitor_key(Heartbeat, id));
+                self.remove(monitor_key(HeartbeatDurable, id));
             }
             Change::PutHeartbeatDurable(id, durable) => {
                 let value = frame(&heartbeat::durable_message(&durable));
                 self.writes
-                    .push((of_monitor(HeartbeatDurable, id), Some(value)));
+                    .push((monitor_key(HeartbeatDurable, id), Some(value)));
             }
             Change::PutIncident(incident) => self.put(incident_key(incident.id), &*incident),
             Change::RemoveIncident(id) => self.remove(incident_key(id)),
@@ -409,7 +409,7 @@ pub(in crate::store) fn restored(
             (key, Some(replacement))
         }
         _ if key == alive => {
-            let replacement = heard_until(&value, pings_until).unwrap_or(value);
+            let replacement = rewind_alive(&value, pings_until).unwrap_or(value);
             (key, Some(replacement))
         }
         _ => (key, Some(value)),
@@ -463,9 +463,11 @@ fn downtime_recoveries(state: &State) -> BTreeMap<&[u8], Time> {
 }
 
 /// Moves the `ALIVE` timestamp back to before any pings that the backup may lack.
-fn heard_until(alive: &[u8], pings_until: Option<Time>) -> Result<Vec<u8>, StoreError> {
+fn rewind_alive(alive: &[u8], pings_until: Option<Time>) -> Result<Vec<u8>, StoreError> {
     let alive = time(read_number(alive)?.cast_signed());
-    let at = pings_until.map_or(alive - HEARTBEATS_BEHIND_MAX, |pings_until| pings_until.min(alive));
+    let at = pings_until.map_or(alive - HEARTBEATS_BEHIND_MAX, |pings_until| {
+        pings_until.min(alive)
+    });
     Ok(number(at.as_millis().cast_unsigned()))
 }
 
@@ -530,7 +532,7 @@ pub(in crate::store) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
 ) -> Result<Option<State>, StoreError> {
     let mut state = State::new(Epoch::from_bytes([0; 16]));
     let mut has_epoch = false;
-    let mut open = Open::default();
+    let mut open = OpenIncidents::default();
     for (key, value) in entries {
         let (key, value) = (key.as_ref(), value.as_ref());
         let table = Table::ALL
@@ -540,7 +542,7 @@ pub(in crate::store) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
             return Err(unreadable("record", &Invalid::new("its table is unknown")));
         };
         has_epoch |= table == Table::Mark && id == EPOCH;
-        take(&mut state, &mut open, table, id, value, seal)?;
+        load_entry(&mut state, &mut open, table, id, value, seal)?;
     }
     open.join(&mut state)?;
     Ok(has_epoch.then_some(state))
@@ -548,18 +550,18 @@ pub(in crate::store) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
 
 /// The IDs of the open incidents of monitors and heartbeats.
 #[derive(Default)]
-struct Open {
+struct OpenIncidents {
     monitors: Vec<(MonitorId, IncidentId)>,
     heartbeats: Vec<(MonitorId, IncidentId)>,
 }
 
-impl Open {
+impl OpenIncidents {
     /// Copies each open incident into the durable state of its monitor or heartbeat.
     fn join(self, state: &mut State) -> Result<(), StoreError> {
         let incidents = &state.incidents;
         let stored = |monitor, incident| {
             let stored = incidents.get(&incident).cloned();
-            stored.ok_or_else(|| incident_gone("state", monitor, incident))
+            stored.ok_or_else(|| missing_incident_error("state", monitor, incident))
         };
         for (id, incident) in self.monitors {
             if let Some(durable) = state.durables.get_mut(&id) {
@@ -575,9 +577,9 @@ impl Open {
     }
 }
 
-fn take(
+fn load_entry(
     state: &mut State,
-    open: &mut Open,
+    open: &mut OpenIncidents,
     table: Table,
     key: &[u8],
     value: &[u8],
@@ -627,11 +629,11 @@ fn take(
         }
         Table::Mailings => {
             let (page, it) =
-                mailing::of_page(key, value).map_err(|e| unreadable("mailings", &e))?;
+                mailing::decode_with_page(key, value).map_err(|e| unreadable("mailings", &e))?;
             state.mailings.insert(page, it);
         }
         Table::MailingProgress => {
-            let read = mailing::of_page(key, value);
+            let read = mailing::decode_with_page(key, value);
             let (page, it) = read.map_err(|e| unreadable("mailing progress", &e))?;
             state.mailing_progress.insert(page, it);
         }

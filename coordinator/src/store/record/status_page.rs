@@ -9,7 +9,7 @@ use vigilmon_common::status_page::{
 };
 
 use super::pb::status_page::Entry;
-use super::{Invalid, Stored, id, pb, project, raw, time, unframe, word};
+use super::{Invalid, Stored, id, parse_field, pb, project, raw, time, unframe};
 
 impl Stored for StatusPage {
     type Message = pb::StatusPage;
@@ -70,7 +70,7 @@ impl Stored for StatusPage {
             entries: m.entries.into_iter().map(entry).collect::<Result<_, _>>()?,
             logo,
             accent: accent.transpose()?,
-            language: word(&m.language)?,
+            language: parse_field(&m.language)?,
             host: Some(m.host).filter(|host| !host.is_empty()),
             created_at: time(m.created_ms),
             version: m.version,

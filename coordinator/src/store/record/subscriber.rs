@@ -4,7 +4,7 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::subscriber::{Confirmation, Ledger, Subscriber, SubscriberState};
 
 use super::pb::subscriber_ledger;
-use super::{Invalid, Stored, id, pb, raw, time, word};
+use super::{Invalid, Stored, id, parse_field, pb, raw, time};
 
 impl Stored for (StatusPageId, Subscriber) {
     type Message = pb::Subscriber;
@@ -26,7 +26,7 @@ impl Stored for (StatusPageId, Subscriber) {
     fn from_message(m: pb::Subscriber) -> Result<Self, Invalid> {
         let subscriber = Subscriber {
             number: m.number,
-            email: word(&m.email)?,
+            email: parse_field(&m.email)?,
             state: match m.confirmed {
                 true => SubscriberState::Confirmed,
                 false => SubscriberState::Pending,

@@ -56,7 +56,7 @@ async fn taken(bed: &Bed, at: &Path) -> State {
 }
 
 #[tokio::test]
-async fn a_backup_of_either_engine_is_restored_as_it_was_in_a_new_life() {
+async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
     for bed in [Bed::memory().await, Bed::disk().await] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("backup");
@@ -105,7 +105,7 @@ async fn a_backup_of_either_engine_is_restored_as_it_was_in_a_new_life() {
 }
 
 #[tokio::test]
-async fn a_backup_that_says_up_to_when_pings_are_in_it_is_restored_as_heard_until_then() {
+async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
     let bed = Bed::memory().await;
     let folder = tempfile::tempdir().unwrap();
     let alive = samples::DAY_START;
@@ -127,7 +127,7 @@ async fn a_backup_that_says_up_to_when_pings_are_in_it_is_restored_as_heard_unti
 }
 
 #[tokio::test]
-async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
+async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
     let bed = Bed::memory().await;
     let folder = tempfile::tempdir().unwrap();
     let missed = samples::heartbeat_durable(2, None);
@@ -183,7 +183,7 @@ async fn a_miss_in_a_downtime_that_was_told_and_over_is_not_restored() {
 }
 
 #[tokio::test]
-async fn a_file_that_was_cut_or_changed_anywhere_is_refused() {
+async fn a_truncated_or_modified_backup_is_rejected() {
     let bed = Bed::memory().await;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
@@ -209,7 +209,7 @@ async fn a_file_that_was_cut_or_changed_anywhere_is_refused() {
 }
 
 #[tokio::test]
-async fn a_backup_of_a_running_store_is_of_one_commit() {
+async fn a_backup_of_a_running_store_is_a_consistent_snapshot() {
     let bed = Bed::disk().await;
     let writing = async {
         for n in 1..200 {

@@ -289,7 +289,7 @@ impl Said {
 }
 
 #[tokio::test]
-async fn a_killed_process_leaves_a_prefix_with_all_that_was_acknowledged() {
+async fn a_killed_process_leaves_a_prefix_with_every_acknowledged_commit() {
     let folder = tempfile::tempdir().unwrap();
     let mut said = Said::default();
     for round in 1..=5 {
@@ -314,7 +314,7 @@ async fn a_killed_process_leaves_a_prefix_with_all_that_was_acknowledged() {
 }
 
 #[tokio::test]
-async fn a_full_disk_refuses_clearly_and_loses_nothing() {
+async fn a_full_disk_causes_a_clear_error_and_no_data_loss() {
     let folder = tempfile::tempdir().unwrap();
     let mut shell = Command::new("sh");
     // Without the trap the signal would end the process instead.
@@ -347,7 +347,7 @@ async fn a_full_disk_refuses_clearly_and_loses_nothing() {
 }
 
 #[test]
-fn a_disk_that_is_full_from_the_start_is_said_to_be_no_damage() {
+fn a_full_disk_at_startup_is_not_reported_as_corruption() {
     let folder = tempfile::tempdir().unwrap();
     let mut shell = Command::new("sh");
     shell.args(["-c", "trap '' XFSZ; ulimit -f 16; exec \"$@\"", "sh"]);

@@ -13,7 +13,7 @@ use vigilmon_common::time::Time;
 use super::bed::{files_below, open_folder, opened};
 use super::samples::{self, DAY_START};
 use crate::store::disk_history::DiskHistory;
-use crate::store::open::{make, open_allowing_missing_history};
+use crate::store::open::{create_atomically, open_allowing_missing_history};
 use crate::store::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, SEAL_AGE};
 
 const COMMITS: u64 = 20;
@@ -99,7 +99,7 @@ async fn is_whole_or_says_so(opened: Opened) -> bool {
     match opened.stores.history.results(&query).await {
         Ok(results) => {
             assert_eq!(results.len(), n);
-            pings_are_whole_or_it_says_so(&opened).await
+            pings_are_intact_or_reading_fails(&opened).await
         }
         Err(error) => {
             assert_eq!(opened.stores.failure(), Some(error));
@@ -108,7 +108,7 @@ async fn is_whole_or_says_so(opened: Opened) -> bool {
     }
 }
 
-async fn pings_are_whole_or_it_says_so(opened: &Opened) -> bool {
+async fn pings_are_intact_or_reading_fails(opened: &Opened) -> bool {
     let history = &opened.stores.history;
     match history.pings(samples::monitor_id(1), usize::MAX).await {
         Ok(pings) => {
@@ -173,12 +173,12 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test]
-async fn a_damaged_file_of_the_state_stops_the_start_or_loses_nothing() {
+async fn a_corrupt_state_file_fails_startup_or_loses_nothing() {
     damage_every_file_of("state").await;
 }
 
 #[tokio::test]
-async fn a_damaged_file_of_the_history_stops_the_start_or_loses_nothing() {
+async fn a_corrupt_history_file_fails_startup_or_loses_nothing() {
     damage_every_file_of("history").await;
 }
 
@@ -192,7 +192,7 @@ async fn refused_without(store: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_store_that_is_gone_is_missed() {
+async fn a_missing_store_is_detected() {
     let text = refused_without("state").await;
     assert!(
         text.contains("it is missing, but the history store exists"),
@@ -206,7 +206,7 @@ async fn a_store_that_is_gone_is_missed() {
 fn replace_history_with_an_empty_one(data: &Path) {
     let history = data.join("history");
     fs::remove_dir_all(&history).unwrap();
-    make(&history, DiskHistory::create).unwrap();
+    create_atomically(&history, DiskHistory::create).unwrap();
 }
 
 fn new_epoch() -> Epoch {
@@ -261,7 +261,7 @@ async fn an_existing_history_is_never_discarded() {
 }
 
 #[tokio::test]
-async fn an_older_copy_of_the_state_beside_a_newer_history_is_noticed() {
+async fn a_state_older_than_the_history_is_detected() {
     let folder = filled().await;
     let (data, opened_before) = open_folder(folder.path()).await;
     let stores = opened_before.unwrap().stores;
@@ -298,7 +298,7 @@ async fn an_older_copy_of_the_state_beside_a_newer_history_is_noticed() {
 }
 
 #[tokio::test]
-async fn a_history_that_lost_pings_is_noticed() {
+async fn a_history_that_lost_pings_is_detected() {
     let data = tempfile::tempdir().unwrap();
     for changes in [
         vec![Change::SetPinged(5)],

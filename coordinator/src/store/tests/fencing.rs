@@ -23,7 +23,7 @@ async fn set(leader: &Leader, revision: u64) -> Result<u64, StoreError> {
 }
 
 #[tokio::test]
-async fn a_former_leader_writes_nothing_although_it_believes_in_its_lease() {
+async fn a_former_leader_cannot_write_even_if_its_lease_looks_valid() {
     let database = Database::create();
     let first = Leader::start(&database, "a").await;
     let commit = set(&first, 1).await.unwrap();
@@ -49,7 +49,7 @@ async fn a_former_leader_writes_nothing_although_it_believes_in_its_lease() {
 }
 
 #[tokio::test]
-async fn a_write_whose_answer_was_lost_counts_as_done() {
+async fn a_write_whose_response_was_lost_counts_as_committed() {
     let database = Database::create();
     let leader = Leader::start(&database, "a").await;
     // What the first attempt left, before its connection broke.

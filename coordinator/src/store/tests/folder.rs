@@ -7,7 +7,7 @@ use super::bed::opened;
 use crate::store::{DataDir, DataDirError, FORMAT};
 
 #[test]
-fn a_new_folder_is_private_and_kept_out_of_version_control() {
+fn a_new_directory_is_private_and_ignored_by_git() {
     let parent = tempfile::tempdir().unwrap();
     let path = parent.path().join("deep/vigilmon-data");
     let data = DataDir::open(&path).unwrap();
@@ -20,7 +20,7 @@ fn a_new_folder_is_private_and_kept_out_of_version_control() {
 }
 
 #[test]
-fn a_folder_of_somebody_else_is_refused_and_left_alone() {
+fn an_unrelated_directory_is_rejected_and_left_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("thesis.tex"), "x").unwrap();
     let error = DataDir::open(folder.path()).unwrap_err();
@@ -35,7 +35,7 @@ fn a_folder_of_somebody_else_is_refused_and_left_alone() {
 }
 
 #[test]
-fn foreign_files_in_our_folder_are_left_alone() {
+fn unknown_files_in_a_data_directory_are_ignored() {
     let folder = tempfile::tempdir().unwrap();
     drop(DataDir::open(folder.path()).unwrap());
     fs::write(folder.path().join("notes.txt"), "mine").unwrap();
@@ -47,7 +47,7 @@ fn foreign_files_in_our_folder_are_left_alone() {
 }
 
 #[test]
-fn a_folder_in_use_is_refused_until_it_is_free() {
+fn a_locked_directory_is_rejected_until_released() {
     let folder = tempfile::tempdir().unwrap();
     let first = DataDir::open(folder.path()).unwrap();
     let second = DataDir::open(folder.path()).unwrap_err();
@@ -57,7 +57,7 @@ fn a_folder_in_use_is_refused_until_it_is_free() {
 }
 
 #[test]
-fn a_folder_that_cannot_be_made_names_itself_and_the_remedy() {
+fn failure_to_create_the_directory_reports_the_path_and_the_fix() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "x").unwrap();

@@ -9,7 +9,7 @@ use vigilmon_common::identity;
 use crate::store::FORMAT;
 
 #[test]
-fn the_format_has_the_messages_that_it_had() {
+fn stored_messages_match_the_format_version() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../proto");
     let files = fs::read_dir(root.join("vigilmon/store/v1")).unwrap();
     let mut files: Vec<_> = files.map(|file| file.unwrap().path()).collect();

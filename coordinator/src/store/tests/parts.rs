@@ -62,7 +62,7 @@ async fn opens_whole(folder: &Path, expected: &State) {
 }
 
 #[tokio::test]
-async fn a_store_with_large_values_is_written_anew_when_it_is_opened() {
+async fn a_store_with_large_values_is_rewritten_on_open() {
     let (folder, state) = folder_with_large_values().await;
     assert!(blobs(folder.path()) > 0, "as versions before left it");
     opens_whole(folder.path(), &state).await;
@@ -70,7 +70,7 @@ async fn a_store_with_large_values_is_written_anew_when_it_is_opened() {
 }
 
 #[tokio::test]
-async fn a_replacement_that_was_cut_off_anywhere_leaves_a_whole_store() {
+async fn a_replacement_interrupted_at_any_step_leaves_an_intact_store() {
     let (folder, state) = folder_with_large_values().await;
     opens_whole(folder.path(), &state).await;
     let at = |name: &str| folder.path().join(name);
@@ -88,7 +88,7 @@ async fn a_replacement_that_was_cut_off_anywhere_leaves_a_whole_store() {
 }
 
 #[tokio::test]
-async fn a_damaged_store_with_large_values_is_left_as_it_was_found() {
+async fn a_corrupt_store_with_large_values_is_left_unchanged() {
     let (folder, _) = folder_with_large_values().await;
     let log = folder.path().join("state/db");
     let mut bytes = fs::read(&log).unwrap();

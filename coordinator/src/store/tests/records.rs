@@ -121,15 +121,15 @@ prop_compose! {
 
 proptest! {
     #[test]
-    fn results_survive_their_bytes(all in prop::collection::vec(any_result(), 0..40)) {
+    fn results_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
         let bytes = results::encode(all.iter());
         prop_assert_eq!(results::decode(&bytes).unwrap(), all.clone());
-        let head = results::Head::read(&bytes).unwrap();
+        let head = results::Header::read(&bytes).unwrap();
         prop_assert_eq!(head.count, all.len());
         for n in 0..6 {
             let monitor = samples::monitor_id(n);
             let own: Vec<_> = all.iter().filter(|r| r.result.monitor == monitor).cloned().collect();
-            prop_assert_eq!(head.names(monitor), !own.is_empty());
+            prop_assert_eq!(head.contains(monitor), !own.is_empty());
             prop_assert_eq!(results::decode_where(&bytes, |m| m == monitor).unwrap(), own.clone());
             for result in own {
                 prop_assert!((head.earliest..=head.latest).contains(&result.result.started));
@@ -138,7 +138,7 @@ proptest! {
     }
 
     #[test]
-    fn summaries_survive_their_bytes(all in prop::collection::vec(any_result(), 0..40)) {
+    fn summaries_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
         let mut points = Points::new();
         summarise(all.iter().map(RegionResult::timing).collect(), HOUR, &mut points);
         let regions: BTreeMap<_, _> = points.into_iter().map(|((region, _), s)| (region, s)).collect();
@@ -148,7 +148,7 @@ proptest! {
     }
 
     #[test]
-    fn foreign_bytes_are_an_error_or_a_record_but_never_a_panic(
+    fn decoding_arbitrary_bytes_never_panics(
         bytes in prop::collection::vec(any::<u8>(), 0..200),
         flips in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
@@ -167,11 +167,11 @@ proptest! {
         }
         let _ = results::decode(&damaged);
         let _ = pings::decode(&damaged);
-        let _ = results::Head::read(&damaged).map(|head| head.names(samples::monitor_id(1)));
+        let _ = results::Header::read(&damaged).map(|head| head.contains(samples::monitor_id(1)));
     }
 
     #[test]
-    fn texts_numbers_and_times_survive_their_bytes(
+    fn strings_numbers_and_times_round_trip(
         text in ".{0,60}", n in any::<u64>(), at in times(), until in prop::option::of(times()),
         took in spans(),
     ) {
@@ -190,7 +190,7 @@ proptest! {
 
 proptest! {
     #[test]
-    fn pings_survive_their_bytes_alone_and_in_groups(all in prop::collection::vec(any_ping(), 0..20)) {
+    fn pings_round_trip_alone_and_in_groups(all in prop::collection::vec(any_ping(), 0..20)) {
         let mut group = pings::Group::with_capacity(all.len());
         for ping in &all {
             let own = group.push(ping);
@@ -251,7 +251,7 @@ fn any_ping() -> impl Strategy<Value = Ping> {
 }
 
 #[test]
-fn heartbeats_and_pings_of_another_version_are_refused_by_name() {
+fn heartbeats_and_pings_of_an_unsupported_version_are_rejected() {
     let of_another = |mut record: Vec<u8>| {
         record[0] = 2;
         record
@@ -272,7 +272,7 @@ fn heartbeats_and_pings_of_another_version_are_refused_by_name() {
 }
 
 #[test]
-fn a_heartbeat_that_would_be_refused_from_a_user_is_refused_from_the_disk_by_name() {
+fn an_invalid_stored_heartbeat_is_rejected_with_its_name() {
     let mut message = samples::heartbeat(1).to_message();
     message.cron = "61 * * * *".to_owned();
     let refused = Heartbeat::from_message(message).unwrap_err().to_string();
@@ -294,7 +294,7 @@ fn a_plain_ping_takes_few_bytes() {
 }
 
 #[test]
-fn a_record_of_another_version_is_refused_by_name() {
+fn a_record_of_an_unsupported_version_is_rejected() {
     let mut bytes = record::encode(&samples::audit(1));
     bytes[0] = 2;
     let refused = record::decode::<AuditEntry>(&bytes).unwrap_err();
@@ -311,7 +311,7 @@ fn a_plain_result_takes_few_bytes() {
 }
 
 #[test]
-fn a_channel_of_every_kind_is_read_back() {
+fn every_channel_type_round_trips() {
     let post = |service| ChannelKind::Post {
         service,
         shown: "https://x.org/…".to_owned(),

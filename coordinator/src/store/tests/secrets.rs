@@ -18,7 +18,7 @@ const TOKENS: [&str; 3] = [
 ];
 
 #[tokio::test]
-async fn tokens_of_ping_urls_are_in_no_stored_byte() {
+async fn ping_tokens_are_never_stored_in_plaintext() {
     let folder = tempfile::tempdir().unwrap();
     let (data, opened) = open_folder(folder.path()).await;
     let stores = opened.unwrap().stores;

@@ -43,7 +43,7 @@ fn decode(encodings: &[&str], body: &[u8], size: usize) -> io::Result<Body> {
 }
 
 #[test]
-fn every_spelling_of_gzip_and_deflate_is_decoded_however_it_is_cut() {
+fn every_gzip_and_deflate_variant_is_decoded_at_any_chunk_size() {
     let text: Vec<u8> = (0..50_000_u32)
         .flat_map(|n| (n * n).to_string().into_bytes())
         .collect();
@@ -70,7 +70,7 @@ fn every_spelling_of_gzip_and_deflate_is_decoded_however_it_is_cut() {
 }
 
 #[test]
-fn what_has_come_of_a_stream_can_be_read_before_its_end() {
+fn a_partial_stream_is_readable() {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(b"still here").unwrap();
     encoder.flush().unwrap();
@@ -80,7 +80,7 @@ fn what_has_come_of_a_stream_can_be_read_before_its_end() {
 }
 
 #[test]
-fn a_body_that_ends_within_its_encoding_is_an_error() {
+fn a_truncated_compressed_body_is_an_error() {
     let text = [b'x'; 500];
     for (encoding, body) in [
         ("gzip", gzip(&text)),
@@ -103,14 +103,14 @@ fn an_empty_body_needs_no_decoding() {
 }
 
 #[test]
-fn what_is_no_encoding_changes_nothing() {
+fn identity_encodings_leave_the_body_unchanged() {
     for name in ["none", "UTF-8", "iso-8859-1", "8bit", ""] {
         assert_eq!(decode(&[name], b"fine", 1).unwrap().bytes(), b"fine");
     }
 }
 
 #[test]
-fn other_encodings_are_named() {
+fn unsupported_encodings_are_reported() {
     for (encodings, named) in [
         (&["br"][..], "br"),
         (&["gzip, zstd"], "zstd"),
@@ -123,7 +123,7 @@ fn other_encodings_are_named() {
 }
 
 #[test]
-fn a_bomb_is_kept_up_to_the_bound() {
+fn a_decompression_bomb_stops_at_the_limit() {
     let zeros = vec![0; 64 * MAX];
     // Empty blocks after the ten bytes of a header: the inner encoding never yields anything.
     let nothing = [&gzip(b"")[..10], &[0, 0, 0, 0xff, 0xff].repeat(MAX)].concat();
@@ -135,12 +135,12 @@ fn a_bomb_is_kept_up_to_the_bound() {
     ] {
         let read = decode(encodings, &bomb, 4096).unwrap();
         assert!(read.is_truncated(), "{encodings:?}");
-        assert!(read.bytes().len() <= MAX && read.whole.capacity() <= MAX);
+        assert!(read.bytes().len() <= MAX && read.buffer.capacity() <= MAX);
     }
 }
 
 #[test]
-fn one_piece_is_not_copied() {
+fn a_single_chunk_is_not_copied() {
     let piece = Bytes::from_static(b"small");
     let mut read = Body::new(&HeaderMap::new(), MAX).unwrap();
     read.push(piece.clone()).unwrap();
@@ -149,7 +149,7 @@ fn one_piece_is_not_copied() {
 }
 
 #[test]
-fn exactly_the_bound_is_whole_and_one_byte_more_is_not() {
+fn a_body_is_truncated_only_above_the_limit() {
     for (length, truncated) in [(MAX, false), (MAX + 1, true)] {
         for (encodings, body) in [
             (&[][..], vec![b'a'; length]),

@@ -22,7 +22,7 @@ fn closed_port() -> (TcpSocket, SocketAddr) {
 }
 
 #[tokio::test]
-async fn the_next_address_is_tried_at_once_when_one_fails() {
+async fn the_next_address_is_tried_immediately_after_a_failure() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (_taken, closed) = closed_port();
     let (_, address) = race(closed, [local(&listener)].into(), open).await.unwrap();
@@ -30,7 +30,7 @@ async fn the_next_address_is_tried_at_once_when_one_fails() {
 }
 
 #[tokio::test]
-async fn when_every_address_fails_the_first_failure_tells() {
+async fn the_first_failure_is_reported_when_every_address_fails() {
     let ((_taken, first), (_also, second)) = (closed_port(), closed_port());
     let failure = race(first, [second].into(), open).await.unwrap_err();
     let text = format!("{first} refused the connection");
@@ -38,7 +38,7 @@ async fn when_every_address_fails_the_first_failure_tells() {
 }
 
 #[test]
-fn families_take_turns_beginning_with_the_first() {
+fn address_families_alternate_starting_with_the_first() {
     let order = interleaved(ips(&["::1", "::2", "::3", "1.1.1.1", "2.2.2.2"]), 80);
     let hosts: Vec<IpAddr> = order.iter().map(SocketAddr::ip).collect();
     assert_eq!(hosts, ips(&["::1", "1.1.1.1", "::2", "2.2.2.2", "::3"]));
@@ -49,7 +49,7 @@ fn families_take_turns_beginning_with_the_first() {
 }
 
 #[test]
-fn denied_addresses_are_left_out_and_refused_when_nothing_else_is_there() {
+fn denied_addresses_are_skipped_and_fail_only_if_none_remain() {
     let policy = AddressPolicy::default();
     let mixed = permitted(ips(&["10.0.0.1", "1.1.1.1"]), &policy).unwrap();
     assert_eq!(mixed, ips(&["1.1.1.1"]));
@@ -65,7 +65,7 @@ fn denied_addresses_are_left_out_and_refused_when_nothing_else_is_there() {
 }
 
 #[test]
-fn of_several_failures_the_one_that_tells_most_is_kept() {
+fn the_most_significant_failure_is_kept() {
     let address: SocketAddr = "127.0.0.1:1".parse().unwrap();
     let failed = |errno| {
         let error = io::Error::from_raw_os_error(errno);
@@ -76,8 +76,17 @@ fn of_several_failures_the_one_that_tells_most_is_kept() {
         address,
         &SystemRoutes,
     );
-    let (descriptors, no_route) = (failed(24), Failure::ours(ReasonCode::AgentRoute, ""));
-    assert_eq!(telling(Some(no_route.clone()), refused.clone()), refused);
-    assert_eq!(telling(Some(refused.clone()), no_route), refused);
-    assert_eq!(telling(Some(refused), descriptors.clone()), descriptors);
+    let (descriptors, no_route) = (
+        failed(24),
+        Failure::inconclusive(ReasonCode::AgentRoute, ""),
+    );
+    assert_eq!(
+        more_significant(Some(no_route.clone()), refused.clone()),
+        refused
+    );
+    assert_eq!(more_significant(Some(refused.clone()), no_route), refused);
+    assert_eq!(
+        more_significant(Some(refused), descriptors.clone()),
+        descriptors
+    );
 }

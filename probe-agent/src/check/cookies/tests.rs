@@ -13,7 +13,7 @@ fn set(cookies: &mut Cookies, at: &str, lines: &[&str]) {
     for line in lines {
         headers.append(SET_COOKIE, HeaderValue::from_str(line).unwrap());
     }
-    cookies.take(&url(at), &headers, NOW);
+    cookies.store(&url(at), &headers, NOW);
 }
 
 /// What goes to `to` after the page at `https://a.example/shop/cart` set these.
@@ -25,7 +25,7 @@ fn sent(lines: &[&str], to: &str) -> String {
 }
 
 #[test]
-fn a_cookie_goes_to_its_origin_only() {
+fn a_cookie_is_sent_only_to_its_origin() {
     let to = |to| sent(&["seen=1; Path=/; Domain=example"], to);
     assert_eq!(to("https://a.example/"), "seen=1");
     assert_eq!(to("https://a.example:443/any"), "seen=1");
@@ -40,7 +40,7 @@ fn a_cookie_goes_to_its_origin_only() {
 }
 
 #[test]
-fn a_cookie_goes_to_pages_below_its_path() {
+fn a_cookie_is_sent_only_under_its_path() {
     for (line, to, goes) in [
         ("a=1; path=/shop", "/shop", true),
         ("a=1; path=/shop", "/shop/x", true),
@@ -56,7 +56,7 @@ fn a_cookie_goes_to_pages_below_its_path() {
 }
 
 #[test]
-fn a_cookie_that_has_expired_is_gone() {
+fn an_expired_cookie_is_removed() {
     for (attributes, stays) in [
         ("; Max-Age=60", true),
         ("; Max-Age=0", false),
@@ -74,7 +74,7 @@ fn a_cookie_that_has_expired_is_gone() {
 }
 
 #[test]
-fn the_monitors_own_cookies_stay_and_others_join_them() {
+fn configured_cookies_take_precedence_over_stored_ones() {
     let mut cookies = Cookies::default();
     set(&mut cookies, "https://a.example/", &["a=2", "seen=1"]);
     let header = |own: &[u8]| cookies.header(&url("https://a.example/"), Some(own));
@@ -83,7 +83,7 @@ fn the_monitors_own_cookies_stay_and_others_join_them() {
 }
 
 #[test]
-fn what_is_kept_is_bounded() {
+fn the_cookie_jar_is_bounded() {
     let mut cookies = Cookies::default();
     for n in 0..1000 {
         let line = format!("n{n}=1; Path=/");

@@ -17,7 +17,7 @@ use super::Target;
 use super::stream::{self, End, Stream, Transport};
 use crate::check::failure::Failure;
 use crate::check::protocol::{self, Protocol};
-use crate::check::tls::{PLAIN_FIRST, Peer};
+use crate::check::tls::{Peer, STARTTLS_HINT};
 use crate::check::trace::{Phase, Trace};
 use crate::check::{Checker, connect};
 
@@ -113,7 +113,7 @@ impl<'a> Session<'a> {
             .tls
             .handshake_for(alpn, tcp, peer, &mut self.trace)
             .await;
-        let tls = tls.map_err(|failure| match failure.hint == PLAIN_FIRST {
+        let tls = tls.map_err(|failure| match failure.hint == STARTTLS_HINT {
             true => failure.with_hint(target.disable_tls_hint),
             false => failure,
         })?;

@@ -31,7 +31,7 @@ fn connecting(error: impl Into<io::Error>, routes: &Only) -> (bool, ReasonCode) 
 }
 
 #[test]
-fn want_of_descriptors_or_memory_is_ours_wherever_it_strikes() {
+fn descriptor_or_memory_exhaustion_is_always_inconclusive() {
     for (errno, code) in [
         (23, ReasonCode::AgentDescriptors),
         (24, ReasonCode::AgentDescriptors),
@@ -48,7 +48,7 @@ fn want_of_descriptors_or_memory_is_ours_wherever_it_strikes() {
 }
 
 #[test]
-fn a_firewall_on_the_agents_machine_is_ours() {
+fn a_local_firewall_block_is_inconclusive() {
     for errno in [1, 13] {
         let error = io::Error::from_raw_os_error(errno);
         let failure = connect(&error, target(), &Only::default());
@@ -58,7 +58,7 @@ fn a_firewall_on_the_agents_machine_is_ours() {
 }
 
 #[test]
-fn want_of_ports_or_of_an_address_to_come_from_is_ours() {
+fn a_lack_of_ports_or_source_addresses_is_inconclusive() {
     let error = io::ErrorKind::AddrNotAvailable;
     let routed = Only {
         to: vec![target().ip()],
@@ -75,7 +75,7 @@ fn want_of_ports_or_of_an_address_to_come_from_is_ours() {
 }
 
 #[test]
-fn what_the_road_says_is_held_against_the_target() {
+fn network_errors_count_against_the_target() {
     for (error, code) in [
         (io::ErrorKind::ConnectionRefused, ReasonCode::TcpRefused),
         (io::ErrorKind::ConnectionReset, ReasonCode::TcpReset),
@@ -87,7 +87,7 @@ fn what_the_road_says_is_held_against_the_target() {
 }
 
 #[test]
-fn an_unreachable_network_is_the_targets_only_if_we_have_a_way_out() {
+fn an_unreachable_network_is_down_only_if_the_agent_has_a_public_route() {
     for (out, expected) in [
         (true, (true, ReasonCode::TcpUnreachable)),
         (false, (false, ReasonCode::AgentRoute)),
@@ -102,7 +102,7 @@ fn an_unreachable_network_is_the_targets_only_if_we_have_a_way_out() {
 }
 
 #[test]
-fn the_systems_numbers_are_left_out() {
+fn os_error_numbers_are_omitted() {
     let error = io::Error::from_raw_os_error(113);
     let failure = connect(&error, target(), &Only::default());
     assert!(!failure.outcome.reason().unwrap().text.contains("os error"));

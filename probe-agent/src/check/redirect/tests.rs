@@ -34,7 +34,7 @@ fn locations_are_relative_to_the_hop() {
 }
 
 #[test]
-fn a_location_asks_for_the_bytes_that_it_names() {
+fn non_ascii_location_bytes_are_percent_encoded() {
     let spec = spec();
     for (location, path) in [
         (&b"/caf\xe9"[..], "/caf%E9"),
@@ -52,13 +52,13 @@ fn a_location_asks_for_the_bytes_that_it_names() {
 }
 
 #[test]
-fn a_location_may_name_a_host_beyond_ascii() {
+fn a_location_may_have_a_non_ascii_host() {
     let url = after(302, "https://bücher.example/").unwrap().url;
     assert_eq!(url.as_str(), "https://xn--bcher-kva.example/");
 }
 
 #[test]
-fn only_redirects_that_say_where_are_followed() {
+fn only_redirects_with_a_location_are_followed() {
     for status in [200, 300, 304, 305, 404] {
         assert_eq!(after(status, "/z"), None, "{status}");
     }
@@ -70,7 +70,7 @@ fn only_redirects_that_say_where_are_followed() {
 }
 
 #[test]
-fn credentials_do_not_leave_the_origin_and_do_not_come_back() {
+fn credentials_are_dropped_permanently_after_leaving_the_origin() {
     let spec = spec();
     for (location, kept) in [
         ("/z", true),

@@ -43,7 +43,7 @@ impl Resolver {
             IpFamily::Any => {
                 let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
                 tokio::pin!(v6, v4);
-                both_families(v6, v4, self.other_family).await
+                both_families(v6, v4, self.resolution_delay).await
             }
         };
         let found: Vec<IpAddr> = v6.iter().chain(&v4).flatten().copied().collect();
@@ -124,6 +124,6 @@ fn unreachable(server: &CustomResolver, failure: Failure) -> Failure {
 
 fn unusable(server: &CustomResolver, problem: &str) -> Failure {
     let text = format!("the resolver {server} {problem}");
-    Failure::ours(ReasonCode::AgentResolver, text)
+    Failure::inconclusive(ReasonCode::AgentResolver, text)
         .with_hint("check --resolver, and that the server accepts queries from the agent")
 }

@@ -23,7 +23,7 @@ impl Resolver {
     ) -> Result<Vec<IpAddr>, Failure> {
         if is_local_name(host) {
             let text = format!("{host} is not a public hostname");
-            let failure = Failure::ours(ReasonCode::AddressDenied, text);
+            let failure = Failure::inconclusive(ReasonCode::AddressDenied, text);
             return Err(failure.with_hint(PUBLIC_ONLY_REMEDY));
         }
         let mut name = parse_name(host)?;

@@ -11,7 +11,7 @@ use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::Name;
 use vigilmon_common::monitor::http::IpFamily;
 
-use super::system::{Found, Names};
+use super::system::{DnsConfig, Found};
 use super::{Resolver, shown};
 
 /// The result of a search.
@@ -37,7 +37,7 @@ impl Resolver {
     /// Returns the addresses of the first candidate that has any, or the most relevant failure.
     pub(super) async fn search(
         &self,
-        names: &Names,
+        names: &DnsConfig,
         name: &Name,
         family: IpFamily,
         time_limit: Duration,
@@ -65,7 +65,7 @@ impl Resolver {
 
     async fn in_order(
         &self,
-        names: &Names,
+        names: &DnsConfig,
         mut candidates: VecDeque<Name>,
         literal: &Name,
         family: IpFamily,

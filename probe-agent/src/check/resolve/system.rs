@@ -34,7 +34,7 @@ type Server = hickory_resolver::Resolver<ResolverRuntime>;
 
 /// Maximum number of pending queries on one TCP connection: half of all message IDs. Over UDP, each
 /// query has its own socket.
-const QUESTIONS_MAX: usize = 32_768;
+const PENDING_QUERIES_MAX: usize = 32_768;
 /// The maximum number of name servers used. The system resolver uses three.
 const SERVERS_MAX: usize = 8;
 /// The maximum number of search domains used.
@@ -52,12 +52,12 @@ pub(super) struct Source {
     /// The port of all name servers, which `resolv.conf` does not specify.
     pub(super) port: u16,
     /// The timeout of one query to one name server.
-    pub(super) question: Duration,
+    pub(super) query_timeout: Duration,
     pub(super) retries: usize,
     /// How long to wait for a name server before also querying the next.
     pub(super) next_server: Duration,
     /// The minimum interval between polls of the files.
-    pub(super) look: Duration,
+    pub(super) poll_interval: Duration,
 }
 
 impl Default for Source {
@@ -66,10 +66,10 @@ impl Default for Source {
             resolv_conf: "/etc/resolv.conf".into(),
             hosts: "/etc/hosts".into(),
             port: 53,
-            question: Duration::from_secs(2),
+            query_timeout: Duration::from_secs(2),
             retries: 1,
             next_server: Duration::from_secs(1),
-            look: Duration::from_secs(1),
+            poll_interval: Duration::from_secs(1),
         }
     }
 }
@@ -92,29 +92,29 @@ pub(super) struct System {
     source: Source,
     since: Stopwatch,
     /// The time of the last poll, in milliseconds on `since`.
-    looked: AtomicU64,
-    current: RwLock<Arc<Names>>,
+    polled_at: AtomicU64,
+    current: RwLock<Arc<DnsConfig>>,
 }
 
 impl System {
     pub(super) fn read(source: Source) -> Self {
         Self {
-            current: RwLock::new(Arc::new(Names::read(&source))),
+            current: RwLock::new(Arc::new(DnsConfig::read(&source))),
             source,
             since: Stopwatch::start(),
-            looked: AtomicU64::new(0),
+            polled_at: AtomicU64::new(0),
         }
     }
 
     /// The current configuration, reloaded if a file has changed.
-    pub(super) async fn names(&self) -> Arc<Names> {
+    pub(super) async fn names(&self) -> Arc<DnsConfig> {
         let names = self.known();
         if !self.is_due() || self.source.versions() == names.versions {
             return names;
         }
         let source = self.source.clone();
         // The files may be large, and reading them must not block other checks.
-        let read = tokio::task::spawn_blocking(move || Names::read(&source)).await;
+        let read = tokio::task::spawn_blocking(move || DnsConfig::read(&source)).await;
         if let Ok(read) = read {
             info!(
                 servers = read.servers.len(),
@@ -126,7 +126,7 @@ impl System {
         self.known()
     }
 
-    fn known(&self) -> Arc<Names> {
+    fn known(&self) -> Arc<DnsConfig> {
         let current = self.current.read();
         Arc::clone(&current.unwrap_or_else(PoisonError::into_inner))
     }
@@ -136,21 +136,21 @@ impl System {
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let (now, last) = (
             millis(self.since.elapsed()),
-            self.looked.load(Ordering::Relaxed),
+            self.polled_at.load(Ordering::Relaxed),
         );
         let looks = || {
             let swapped =
-                self.looked
+                self.polled_at
                     .compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed);
             swapped.is_ok()
         };
-        now.saturating_sub(last) >= millis(self.source.look) && looks()
+        now.saturating_sub(last) >= millis(self.source.poll_interval) && looks()
     }
 }
 
 /// A snapshot of the DNS configuration.
 #[derive(Debug)]
-pub(super) struct Names {
+pub(super) struct DnsConfig {
     versions: [Version; 2],
     /// In file order. May be empty.
     servers: Vec<Server>,
@@ -166,7 +166,7 @@ pub(super) struct Names {
 /// The result of a lookup for one address family.
 pub(super) type Found = Result<Vec<IpAddr>, NetError>;
 
-impl Names {
+impl DnsConfig {
     fn read(source: &Source) -> Self {
         // Record the versions first, so that the next poll detects a concurrent change.
         let versions = source.versions();
@@ -237,7 +237,12 @@ impl Names {
 
     /// Queries the name servers in order, starting the next when one fails or is slow. The first
     /// addresses received win. A negative answer counts only after all earlier servers have failed.
-    pub(super) async fn ask(&self, name: &Name, record: RecordType, time_limit: Duration) -> Found {
+    pub(super) async fn query(
+        &self,
+        name: &Name,
+        record: RecordType,
+        time_limit: Duration,
+    ) -> Found {
         // Leave time to query the second server even in a short check.
         let delay = self.next_server.min(time_limit / 4);
         let mut waiting = self.servers.iter().enumerate();
@@ -259,11 +264,11 @@ impl Names {
                 }
                 answers[index] = Some(found);
             }
-            if let Some(answer) = denial(&mut answers) {
+            if let Some(answer) = negative_answer(&mut answers) {
                 return answer;
             }
             if running.is_empty() && waiting.len() == 0 {
-                return Err(most_telling(answers));
+                return Err(most_informative(answers));
             }
         }
     }
@@ -285,9 +290,9 @@ fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<Server, NetError> 
     let mut options = ResolverOpts::default();
     options.cache_size = 0;
     options.use_hosts_file = ResolveHosts::Never;
-    options.timeout = source.question;
+    options.timeout = source.query_timeout;
     options.attempts = source.retries;
-    options.max_active_requests = QUESTIONS_MAX;
+    options.max_active_requests = PENDING_QUERIES_MAX;
     options.edns0 = edns0;
     let builder = Server::builder_with_config(config, ResolverRuntime::default());
     builder.with_options(options).build()
@@ -310,7 +315,7 @@ async fn lookup(server: &Server, name: &Name, record: RecordType) -> Found {
 
 /// The negative answer of the first server that did not fail. `None` while an earlier server may
 /// still respond.
-fn denial(answers: &mut [Option<Found>]) -> Option<Found> {
+fn negative_answer(answers: &mut [Option<Found>]) -> Option<Found> {
     for answer in answers {
         match answer {
             None => return None,
@@ -323,7 +328,7 @@ fn denial(answers: &mut [Option<Found>]) -> Option<Found> {
 }
 
 /// Selects the error to report: a server failure, else REFUSED, else no response.
-fn most_telling(answers: Vec<Option<Found>>) -> NetError {
+fn most_informative(answers: Vec<Option<Found>>) -> NetError {
     use hickory_resolver::net::DnsError;
     use hickory_resolver::proto::op::ResponseCode;
     let errors = answers.into_iter().flatten().filter_map(Result::err);

@@ -67,7 +67,7 @@ pub(in crate::check) fn resolver_of(address: SocketAddr, question: Duration) -> 
     let conf = format!("nameserver {}\n", address.ip());
     let source = Source {
         // The folder goes at the end of this function.
-        look: Duration::MAX,
+        poll_interval: Duration::MAX,
         ..source(folder.path(), &conf, address.port(), question)
     };
     Resolver::of(source, question)
@@ -81,10 +81,10 @@ fn source(folder: &Path, resolv_conf: &str, port: u16, question: Duration) -> So
         resolv_conf: path,
         hosts: folder.join("hosts"),
         port,
-        question,
+        query_timeout: question,
         retries: 0,
         next_server: SILENT,
-        look: Duration::ZERO,
+        poll_interval: Duration::ZERO,
     }
 }
 
@@ -197,7 +197,7 @@ fn ours(found: Result<Vec<IpAddr>, Outcome>) -> ReasonCode {
 }
 
 #[tokio::test]
-async fn both_families_are_asked_for_and_ipv6_goes_first() {
+async fn both_families_are_queried_and_ipv6_comes_first() {
     let both = vec![ip("192.0.2.1"), ip("2001:db8::1")];
     let resolver = name_server(move |_, _| Says::Addresses(both.clone()));
     assert_eq!(
@@ -217,7 +217,7 @@ async fn both_families_are_asked_for_and_ipv6_goes_first() {
 #[tokio::test]
 async fn one_family_is_enough_even_when_the_other_is_not_answered() {
     let resolver = Resolver {
-        other_family: SILENT,
+        resolution_delay: SILENT,
         ..name_server(|_, kind| match kind {
             A => Says::Addresses(vec![ip("192.0.2.1")]),
             _ => Says::Nothing,
@@ -262,7 +262,7 @@ async fn a_failure_that_the_resolver_reports_is_the_targets_fault() {
 }
 
 #[tokio::test]
-async fn a_resolver_that_refuses_us_is_our_fault() {
+async fn a_refused_query_is_the_agents_fault() {
     let resolver = name_server(|_, _| Says::Code(5));
     assert_eq!(
         ours(resolve(&resolver, IpFamily::Any).await),
@@ -271,7 +271,7 @@ async fn a_resolver_that_refuses_us_is_our_fault() {
 }
 
 #[tokio::test]
-async fn a_resolver_that_says_nothing_is_our_fault() {
+async fn an_unresponsive_resolver_is_the_agents_fault() {
     let resolver = silent_server(|_, _| Says::Nothing);
     assert_eq!(
         ours(resolve(&resolver, IpFamily::Any).await),
@@ -300,7 +300,7 @@ async fn a_resolver_that_waits_for_the_targets_servers_is_alive() {
 }
 
 #[tokio::test]
-async fn the_bound_of_the_check_holds_for_names_too() {
+async fn the_check_timeout_applies_to_resolution() {
     let resolver = silent_server(|_, _| Says::Nothing);
     let within = Duration::from_millis(100);
     let found = resolver
@@ -326,11 +326,11 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
             folder.path(),
             "nameserver 127.0.0.1\n",
             port,
-            usual.question,
+            usual.query_timeout,
         )
     };
     let checker = Checker {
-        resolver: Resolver::of(source, OTHER_FAMILY).into(),
+        resolver: Resolver::of(source, RESOLUTION_DELAY).into(),
         ..support::checker()
     };
     let spec = support::spec("http://api.example.com/", HttpDraft::default());
@@ -350,7 +350,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
 }
 
 #[tokio::test]
-async fn localhost_is_this_machine_whatever_the_name_servers_say() {
+async fn localhost_resolves_to_loopback_regardless_of_dns() {
     let resolver = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
     for host in ["localhost", "app.localhost", "localhost."] {
         let found = resolver.resolve(host, IpFamily::Any, WITHIN).await.unwrap();
@@ -364,7 +364,7 @@ async fn localhost_is_this_machine_whatever_the_name_servers_say() {
 }
 
 #[tokio::test]
-async fn many_names_are_resolved_at_once() {
+async fn many_names_are_resolved_concurrently() {
     // As many as surely wait in the server's socket when it is not scheduled for a while.
     let resolver = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
     let asked = (0..100).map(|n| {
@@ -377,7 +377,7 @@ async fn many_names_are_resolved_at_once() {
 }
 
 #[tokio::test]
-async fn the_first_name_server_is_asked_alone_while_it_answers() {
+async fn only_the_first_name_server_is_queried_while_it_responds() {
     let ([first, second], conf, port) = servers();
     let asked = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&asked);
@@ -398,7 +398,7 @@ async fn the_first_name_server_is_asked_alone_while_it_answers() {
 }
 
 #[tokio::test]
-async fn the_next_name_server_is_asked_after_silence_a_failure_or_a_refusal() {
+async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
     for says in [|| Says::Nothing, || Says::Code(2), || Says::Code(5)] {
         let ([first, second], conf, port) = servers();
         serve(first, move |_, _| says());
@@ -411,7 +411,7 @@ async fn the_next_name_server_is_asked_after_silence_a_failure_or_a_refusal() {
 }
 
 #[tokio::test]
-async fn a_later_name_server_denies_no_name_that_an_earlier_one_may_know() {
+async fn a_negative_answer_does_not_override_an_earlier_pending_server() {
     let ([first, second], conf, port) = servers();
     serve(first, |_, _| {
         std::thread::sleep(3 * SILENT);
@@ -454,7 +454,7 @@ async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families(
 }
 
 #[tokio::test]
-async fn files_that_change_are_read_again() {
+async fn changed_files_are_reloaded() {
     let ([first, second], conf, port) = servers();
     serve(first, |_, _| Says::Addresses(vec![ip("192.0.2.1")]));
     serve(second, |_, _| Says::Addresses(vec![ip("192.0.2.2")]));
@@ -473,7 +473,7 @@ async fn files_that_change_are_read_again() {
 }
 
 #[tokio::test]
-async fn localhost_has_both_families_though_a_file_names_one() {
+async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
     let folder = tempfile::tempdir().unwrap();
     let source = source(folder.path(), "", 0, ANSWERED);
     fs::write(

@@ -18,7 +18,7 @@ fn backend(address: SocketAddr) -> HttpDraft {
 }
 
 #[tokio::test]
-async fn a_backend_is_asked_by_its_address_for_the_name_of_the_url() {
+async fn the_backend_receives_the_hostname_of_the_url() {
     let (address, requests) = answer(response("503 No", &[], b""));
     let checked = check("http://shop.example/", backend(address)).await;
     assert_eq!(down(&checked).0, ReasonCode::HttpStatus);
@@ -29,7 +29,7 @@ async fn a_backend_is_asked_by_its_address_for_the_name_of_the_url() {
 }
 
 #[tokio::test]
-async fn the_port_is_the_urls_unless_it_is_given() {
+async fn the_backend_port_defaults_to_the_url_port() {
     let (address, requests) = answer(ok(""));
     let http = HttpDraft {
         connect_to: Some(address.ip().to_string()),
@@ -41,7 +41,7 @@ async fn the_port_is_the_urls_unless_it_is_given() {
 }
 
 #[tokio::test]
-async fn the_certificate_of_a_backend_is_judged_by_the_name_of_the_url() {
+async fn the_backend_certificate_is_verified_against_the_url_hostname() {
     let root = authority();
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     let (address, _) = serve_tls(config(identity(&root, "shop.example", |_| {}), &[]));
@@ -86,7 +86,7 @@ async fn a_backend_that_the_policy_denies_is_never_connected_to() {
 }
 
 #[tokio::test]
-async fn a_misdirected_request_is_told_how_to_name_the_site() {
+async fn a_misdirected_request_gets_a_hostname_hint() {
     let (address, _) = answer(response("421 Misdirected Request", &[], b""));
     let http = HttpDraft {
         header: list(&["Host: shop.example"]),

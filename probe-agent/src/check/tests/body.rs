@@ -35,7 +35,7 @@ async fn encoded_bodies_are_decoded_and_their_header_can_still_be_expected() {
 }
 
 #[tokio::test]
-async fn a_body_that_cannot_be_decoded_is_said_so() {
+async fn an_undecodable_body_is_reported() {
     let mut raw = DeflateEncoder::new(Vec::new(), Compression::fast());
     raw.write_all(b"all fine").unwrap();
     let mut broken = gzip(&[b'x'; 500]);
@@ -48,7 +48,7 @@ async fn a_body_that_cannot_be_decoded_is_said_so() {
 }
 
 #[tokio::test]
-async fn what_is_in_an_unknown_encoding_is_not_searched() {
+async fn a_body_in_an_unknown_encoding_is_not_searched() {
     let (address, _) = answer(response("200 OK", &["content-encoding: br"], b"all fine"));
     let url = format!("http://{address}/");
     for http in [
@@ -123,7 +123,7 @@ async fn bodies_are_read_in_their_charset() {
 }
 
 #[tokio::test]
-async fn a_decompression_bomb_is_cut_at_the_bound() {
+async fn a_decompression_bomb_is_truncated_at_the_limit() {
     let bomb = gzip(&vec![b'a'; 64 * 1024 * 1024]);
     assert!(bomb.len() < BODY_MAX / 8);
     let (address, _) = answer(response("200 OK", &["content-encoding: gzip"], &bomb));
@@ -138,7 +138,7 @@ async fn a_decompression_bomb_is_cut_at_the_bound() {
 }
 
 #[tokio::test]
-async fn bodies_are_read_up_to_the_bound_and_no_further() {
+async fn bodies_are_read_only_up_to_the_limit() {
     let mut exact = vec![b'a'; BODY_MAX];
     exact[BODY_MAX - 3..].copy_from_slice(b"end");
     let longer = [&exact[..], b"x"].concat();
@@ -154,7 +154,7 @@ async fn bodies_are_read_up_to_the_bound_and_no_further() {
 }
 
 #[tokio::test]
-async fn chunked_bodies_and_those_ended_by_closing_are_read_whole() {
+async fn chunked_and_close_delimited_bodies_are_read_completely() {
     for raw in [
         "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\nall\r\n5\r\n fine\r\n0\r\n\r\n",
         "HTTP/1.0 200 OK\r\n\r\nall fine",

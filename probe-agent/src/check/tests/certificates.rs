@@ -54,7 +54,7 @@ async fn a_self_signed_certificate_is_untrusted_unless_it_is_in_the_trust_store(
 }
 
 #[tokio::test]
-async fn a_certificate_of_the_trust_store_must_be_in_date_and_for_the_name() {
+async fn a_directly_trusted_certificate_must_be_current_and_match_the_host() {
     let other = self_signed("other.example", |_| {});
     let (address, _) = serve_tls(served(&other));
     let checked = check_tls(address, &other, HttpDraft::default()).await;
@@ -247,7 +247,7 @@ fn serving(
 }
 
 #[tokio::test]
-async fn an_insecure_check_takes_certificates_of_version_1_and_with_short_keys() {
+async fn an_insecure_check_accepts_version_1_certificates_and_short_keys() {
     let root = authority();
     let (certificate, key) = identity(&root, "localhost", |_| {});
     let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
@@ -276,7 +276,7 @@ async fn an_insecure_check_takes_certificates_of_version_1_and_with_short_keys()
 }
 
 #[tokio::test]
-async fn a_server_without_the_key_of_its_certificate_is_refused_also_by_an_insecure_check() {
+async fn a_mismatched_server_key_fails_even_an_insecure_check() {
     let root = authority();
     let (certificate, _) = identity(&root, "localhost", |_| {});
     for (certificate, http) in [
@@ -298,7 +298,7 @@ async fn a_server_without_the_key_of_its_certificate_is_refused_also_by_an_insec
 }
 
 #[tokio::test]
-async fn a_server_that_wants_a_certificate_of_its_clients_is_said_so() {
+async fn a_required_client_certificate_is_reported() {
     let root = authority();
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
@@ -332,7 +332,7 @@ async fn a_server_that_wants_a_certificate_of_its_clients_is_said_so() {
 }
 
 #[tokio::test]
-async fn an_outdated_server_is_told_by_what_it_speaks() {
+async fn outdated_tls_support_is_reported() {
     /// What a server says that knows no version or cipher in common: a fatal alert.
     const ALERT: [u8; 6] = [21, 3, 1, 0, 2, 2];
     for (alert, said) in [(70, "1.1 or older"), (40, "outdated ciphers")] {
@@ -350,7 +350,7 @@ async fn an_outdated_server_is_told_by_what_it_speaks() {
 }
 
 #[tokio::test]
-async fn other_handshake_failures_are_described_in_words() {
+async fn other_handshake_failures_have_readable_reasons() {
     for (response, text, hint) in [
         (
             &[21, 3, 3, 0, 2, 2, 47][..],

@@ -122,7 +122,7 @@ fn with_system_server(server: SocketAddr, addresses: AddressPolicy) -> Checker {
 }
 
 #[tokio::test]
-async fn an_answer_that_does_not_fit_a_datagram_is_fetched_over_tcp() {
+async fn a_truncated_response_is_fetched_over_tcp() {
     let long = "x".repeat(200);
     let texts: Vec<RData> = (0..20)
         .map(|n| RData::TXT(TXT::new(vec![format!("{n} {long}")])))
@@ -145,7 +145,7 @@ async fn an_answer_that_does_not_fit_a_datagram_is_fetched_over_tcp() {
 }
 
 #[tokio::test]
-async fn an_answer_that_cannot_be_read_is_a_failure_of_its_server() {
+async fn a_malformed_response_is_a_server_failure() {
     let server = name_server(|question, _| {
         let mut answer = answer(question, ResponseCode::NoError, &[address(1)]);
         // The address has one byte less than its length says.
@@ -166,7 +166,7 @@ async fn an_answer_that_cannot_be_read_is_a_failure_of_its_server() {
 }
 
 #[tokio::test]
-async fn answers_to_other_questions_do_not_count() {
+async fn responses_to_other_queries_are_ignored() {
     let server = name_server(|question, _| {
         let forged = |change: fn(&mut Message)| {
             let mut other = question.clone();
@@ -188,7 +188,7 @@ async fn answers_to_other_questions_do_not_count() {
 }
 
 #[tokio::test]
-async fn a_question_that_got_lost_is_sent_again() {
+async fn a_lost_query_is_resent() {
     let asked = AtomicUsize::new(0);
     let server = name_server(
         move |question, _| match asked.fetch_add(1, Ordering::Relaxed) {
@@ -200,7 +200,7 @@ async fn a_question_that_got_lost_is_sent_again() {
 }
 
 #[tokio::test]
-async fn a_server_older_than_edns_is_asked_without_it() {
+async fn a_server_that_rejects_edns_is_queried_without_it() {
     let server = name_server(|question, _| {
         let code = match question.edns {
             Some(_) => ResponseCode::FormErr,
@@ -214,7 +214,7 @@ async fn a_server_older_than_edns_is_asked_without_it() {
 }
 
 #[tokio::test]
-async fn silence_is_down_of_a_named_server_and_inconclusive_of_the_systems() {
+async fn a_timeout_is_down_for_a_specified_server_and_inconclusive_for_the_system_resolver() {
     const TIMEOUT: Duration = Duration::from_millis(300);
     let silent = || name_server(|_, _| vec![]);
     let named = checker().check(&spec(at(silent()), TIMEOUT), TIMEOUT).await;
@@ -233,7 +233,7 @@ async fn silence_is_down_of_a_named_server_and_inconclusive_of_the_systems() {
 }
 
 #[tokio::test]
-async fn a_port_on_which_nobody_listens_is_down() {
+async fn a_closed_port_is_down() {
     let [closed, other] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
     let address = closed.local_addr().unwrap();
     // It keeps the port, and takes nothing but what the other one sends.
@@ -243,7 +243,7 @@ async fn a_port_on_which_nobody_listens_is_down() {
 }
 
 #[tokio::test]
-async fn the_address_policy_holds_for_a_named_server_only() {
+async fn the_address_policy_applies_only_to_a_specified_server() {
     let asked = Arc::new(Mutex::new(0));
     let counted = Arc::clone(&asked);
     let server = name_server(move |question, _| {

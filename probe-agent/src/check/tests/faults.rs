@@ -7,7 +7,7 @@ use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;
-use crate::check::{Bounds, Checker};
+use crate::check::{Checker, TimeLimits};
 use crate::probe::{Checked, Probe};
 
 async fn check_within(url: &str, timeout: Duration) -> (Checked, Duration) {
@@ -24,7 +24,7 @@ async fn check_for(url: &str, http: HttpDraft, timeout: Duration) -> (Checked, D
 const SHORT: Duration = Duration::from_secs(2);
 
 #[tokio::test]
-async fn a_closed_port_refuses() {
+async fn a_closed_port_is_reported_as_refused() {
     // Bound, so that nobody else gets the port; nobody listens.
     let taken = TcpSocket::new_v4().unwrap();
     taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -40,7 +40,7 @@ async fn a_closed_port_refuses() {
 }
 
 #[tokio::test]
-async fn a_connection_closed_without_an_answer_is_said_so() {
+async fn a_connection_closed_without_a_response_is_reported() {
     let address = serve(|mut stream| {
         read_request(&mut stream);
     });
@@ -55,7 +55,7 @@ async fn a_connection_closed_without_an_answer_is_said_so() {
 }
 
 #[tokio::test]
-async fn a_connection_that_is_reset_is_said_so() {
+async fn a_connection_reset_is_reported() {
     let address = serve(|stream| {
         // Closing a socket with unread bytes resets the connection.
         let _ = stream.peek(&mut [0]);
@@ -71,7 +71,7 @@ async fn a_connection_that_is_reset_is_said_so() {
 }
 
 #[tokio::test]
-async fn a_server_that_never_answers_times_out_in_that_phase() {
+async fn an_unresponsive_server_times_out_in_the_first_byte_phase() {
     let address = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
@@ -88,7 +88,7 @@ async fn a_server_that_never_answers_times_out_in_that_phase() {
 }
 
 #[tokio::test]
-async fn a_body_that_stalls_times_out_in_that_phase_with_the_status() {
+async fn a_stalled_body_times_out_in_the_transfer_phase_with_the_status() {
     let address = serve(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc");
@@ -166,7 +166,7 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
 }
 
 #[tokio::test]
-async fn a_body_that_nobody_asked_for_need_not_be_readable() {
+async fn a_body_without_assertions_need_not_be_decodable() {
     let mislabelled = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\n\r\nplain";
     let (address, _) = answer(mislabelled);
     assert_eq!(get(address).await.outcome, Outcome::Up);
@@ -176,7 +176,7 @@ async fn a_body_that_nobody_asked_for_need_not_be_readable() {
 }
 
 #[tokio::test]
-async fn a_keyword_is_found_however_its_body_drips() {
+async fn a_keyword_is_found_in_a_slowly_streamed_body() {
     let address = serve(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
@@ -214,7 +214,7 @@ async fn no_connection_is_reset_in_the_middle_of_a_small_body() {
 }
 
 #[tokio::test]
-async fn a_check_during_which_the_agent_stood_still_blames_nobody() {
+async fn a_check_is_inconclusive_if_the_agent_stalled() {
     let hangs_up = serve(|mut stream| {
         read_request(&mut stream);
         std::thread::sleep(Duration::from_millis(300));
@@ -234,7 +234,7 @@ async fn a_check_during_which_the_agent_stood_still_blames_nobody() {
             std::thread::sleep(Duration::from_secs(1));
         };
         let checker = Checker {
-            bounds: Bounds::default(),
+            limits: TimeLimits::default(),
             ..checker()
         };
         let spec = spec(&format!("http://{address}/"), HttpDraft::default());
@@ -248,7 +248,7 @@ async fn a_check_during_which_the_agent_stood_still_blames_nobody() {
 }
 
 #[tokio::test]
-async fn a_tls_server_that_says_nothing_times_out_in_the_handshake() {
+async fn an_unresponsive_tls_server_times_out_in_the_handshake() {
     let address = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
@@ -276,7 +276,7 @@ async fn the_timeout_bounds_all_hops_together() {
 }
 
 #[tokio::test]
-async fn what_is_not_http_is_said_so() {
+async fn a_non_http_response_is_reported() {
     for garbage in [
         "SSH-2.0-OpenSSH_9.6\r\n",
         "\0\u{1}\u{2}\u{3}\r\n\r\n",
@@ -293,7 +293,7 @@ async fn what_is_not_http_is_said_so() {
 }
 
 #[tokio::test]
-async fn a_body_cut_short_is_said_so() {
+async fn an_incomplete_body_is_reported() {
     let (address, _) = answer("HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc");
     let checked = get(address).await;
     assert_eq!(
@@ -306,7 +306,7 @@ async fn a_body_cut_short_is_said_so() {
 }
 
 #[tokio::test]
-async fn header_sections_are_read_up_to_their_bound() {
+async fn headers_are_read_up_to_their_limit() {
     let padded = |size: usize| {
         let padding = format!("x-padding: {}", "a".repeat(size));
         response("200 OK", &[&padding], &[b'x'; 1_000_000])
@@ -343,7 +343,7 @@ async fn header_sections_are_read_up_to_their_bound() {
 }
 
 #[tokio::test]
-async fn a_head_that_never_ends_is_cut_at_its_bound() {
+async fn endless_headers_stop_at_the_limit() {
     for (piece, code) in [
         (&b"x: y\r\n"[..], ReasonCode::HttpHeadersTooLarge),
         (b"endless", ReasonCode::HttpHeadersTooLarge),
@@ -362,7 +362,7 @@ async fn a_head_that_never_ends_is_cut_at_its_bound() {
 }
 
 #[tokio::test]
-async fn heads_are_taken_as_browsers_take_them() {
+async fn headers_are_parsed_as_leniently_as_in_browsers() {
     for (line, header) in [
         (
             "Content-Security-Policy: default-src 'self';\r\n\t img-src *",

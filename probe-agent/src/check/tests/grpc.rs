@@ -36,7 +36,7 @@ async fn server(routes: Routes, servers: &mut JoinSet<()>) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn only_serving_is_up_and_each_other_answer_says_what_to_do() {
+async fn only_serving_is_up_and_every_other_response_has_a_hint() {
     let mut servers = JoinSet::new();
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter
@@ -109,7 +109,7 @@ async fn answering(
 }
 
 #[tokio::test]
-async fn answers_that_break_the_rules_are_down_in_words() {
+async fn malformed_responses_are_down_with_a_readable_reason() {
     let mut servers = JoinSet::new();
     let ok: &[(&str, &str)] = &[("grpc-status", "0")];
     let serving = [0, 0, 0, 0, 2, 8, 1];
@@ -178,7 +178,7 @@ async fn answers_that_break_the_rules_are_down_in_words() {
 }
 
 #[tokio::test]
-async fn other_servers_on_the_port_are_told_from_grpc() {
+async fn non_grpc_servers_are_recognized() {
     let web = serve(|mut stream| {
         let mut preface = [0; 24];
         let _ = stream.read(&mut preface);

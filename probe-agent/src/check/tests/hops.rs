@@ -51,7 +51,7 @@ async fn a_redirect_without_a_length_is_not_read_to_its_end() {
         sender.send(watch.elapsed()).unwrap();
     });
     let mut checker = checker();
-    checker.bounds.unneeded = AMPLE / 2;
+    checker.limits.drain_timeout = AMPLE / 2;
     let spec = spec(&format!("http://{address}/"), HttpDraft::default());
     assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
     let waited = ends.recv().unwrap();
@@ -75,7 +75,7 @@ async fn a_redirect_loop_ends_at_the_limit() {
 }
 
 #[tokio::test]
-async fn a_cookie_set_on_the_way_is_sent_to_the_next_hops_of_its_origin() {
+async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
     let (other, there) = answer_by(|_| response("302 Found", &["location: /end"], b""));
     let elsewhere = format!("location: http://{other}/");
     let (address, here) = answer_by(move |request| {
@@ -125,7 +125,7 @@ async fn a_redirect_loop_that_sets_ever_more_cookies_ends() {
 }
 
 #[tokio::test]
-async fn a_redirect_asks_for_the_bytes_that_it_names() {
+async fn a_redirect_preserves_the_bytes_of_its_location() {
     let (address, requests) = answer_by(|request| {
         if request.starts_with("GET / ") {
             b"HTTP/1.1 302 Found\r\nlocation: /caf\xe9 au lait\r\n\r\n".to_vec()
@@ -143,7 +143,7 @@ async fn a_redirect_asks_for_the_bytes_that_it_names() {
 }
 
 #[tokio::test]
-async fn a_redirect_without_a_place_is_the_answer() {
+async fn a_redirect_without_a_location_is_the_final_response() {
     let (address, _) = answer(to(""));
     assert_eq!(
         down(&get(address).await),
@@ -152,7 +152,7 @@ async fn a_redirect_without_a_place_is_the_answer() {
 }
 
 #[tokio::test]
-async fn an_expected_redirect_is_the_answer() {
+async fn an_expected_redirect_is_the_final_response() {
     let (address, _) = answer(to("/elsewhere"));
     let url = format!("http://{address}/");
     let expected = HttpDraft {
@@ -173,7 +173,7 @@ async fn an_expected_redirect_is_the_answer() {
 }
 
 #[tokio::test]
-async fn a_redirect_that_leads_nowhere_is_said_so() {
+async fn an_invalid_redirect_location_is_reported() {
     for location in [
         "ftp://x.example/",
         "http://",

@@ -52,7 +52,7 @@ async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
 }
 
 #[tokio::test]
-async fn an_authority_of_the_monitor_is_trusted_for_it_alone() {
+async fn a_custom_ca_is_trusted_only_for_its_monitor() {
     let root = authority();
     let (address, _) = serve_tls(config(identity(&root, "localhost", |_| {}), &[b"http/1.1"]));
     let trusting = OwnCertificatesDraft {
@@ -68,7 +68,7 @@ async fn an_authority_of_the_monitor_is_trusted_for_it_alone() {
 }
 
 #[tokio::test]
-async fn a_server_that_wants_a_certificate_of_its_clients_gets_the_one_of_the_monitor() {
+async fn the_client_certificate_is_sent_on_request() {
     let (root, clients) = (authority(), authority());
     let (address, _) = serve_tls(serving_clients_of(&clients, &root));
     let showing = |(certificate, key): (String, String)| OwnCertificatesDraft {
@@ -83,7 +83,7 @@ async fn a_server_that_wants_a_certificate_of_its_clients_gets_the_one_of_the_mo
 }
 
 #[tokio::test]
-async fn a_redirect_to_another_host_keeps_the_authority_and_drops_the_client_certificate() {
+async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificate() {
     let (root, clients) = (authority(), authority());
     let (strict, _) = serve_tls(serving_clients_of(&clients, &root));
     let (open, _) = serve_tls(config(identity(&root, "localhost", |_| {}), &[]));

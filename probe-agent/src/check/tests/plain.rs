@@ -8,7 +8,7 @@ use super::support::*;
 use crate::probe::Probe;
 
 #[tokio::test]
-async fn an_answer_as_demanded_is_up_with_its_phases() {
+async fn an_expected_response_is_up_with_phase_timings() {
     let (address, _) = answer(ok("fine"));
     let checked = get(address).await;
     assert_eq!(checked.outcome, Outcome::Up);
@@ -19,7 +19,7 @@ async fn an_answer_as_demanded_is_up_with_its_phases() {
 }
 
 #[tokio::test]
-async fn a_wrong_status_is_down_with_its_name_and_the_beginning_of_the_body() {
+async fn a_wrong_status_is_down_with_its_reason_phrase_and_a_body_excerpt() {
     let body = r#"{"status":"degraded","db":"away"}"#;
     let (address, _) = answer(response("503 Whatever", &[], body.as_bytes()));
     let checked = get(address).await;
@@ -35,7 +35,7 @@ async fn a_wrong_status_is_down_with_its_name_and_the_beginning_of_the_body() {
 }
 
 #[tokio::test]
-async fn the_request_names_us_and_is_as_the_monitor_says() {
+async fn the_request_has_the_user_agent_and_the_monitors_settings() {
     let (address, requests) = answer(ok(""));
     get(address).await;
     let plain = requests.recv().unwrap();
@@ -86,7 +86,7 @@ async fn the_request_names_us_and_is_as_the_monitor_says() {
 }
 
 #[tokio::test]
-async fn assertions_judge_the_answer() {
+async fn assertions_are_evaluated_on_the_response() {
     let (address, _) = answer(response(
         "200 OK",
         &["content-type: application/json"],
@@ -116,7 +116,7 @@ async fn assertions_judge_the_answer() {
 }
 
 #[tokio::test]
-async fn a_slow_answer_is_degraded_and_keeps_no_body() {
+async fn a_slow_response_is_degraded_without_a_body_excerpt() {
     let (address, _) = answer_by(|_| {
         std::thread::sleep(Duration::from_millis(30));
         ok("secret")
@@ -131,7 +131,7 @@ async fn a_slow_answer_is_degraded_and_keeps_no_body() {
 }
 
 #[tokio::test]
-async fn head_and_empty_answers_have_no_body_to_wait_for() {
+async fn head_and_empty_responses_do_not_wait_for_a_body() {
     let (address, _) =
         answer("HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\ncontent-length: 500\r\n\r\n");
     let head = HttpDraft {
@@ -173,7 +173,7 @@ async fn localhost_resolves_without_a_name_server() {
 }
 
 #[tokio::test]
-async fn a_family_that_the_address_is_not_of_is_no_address() {
+async fn an_address_of_the_wrong_family_fails() {
     let (address, _) = answer(ok(""));
     let http = |ip: &str| HttpDraft {
         ip: Some(ip.into()),

@@ -115,7 +115,7 @@ async fn a_trusted_certificate_is_up_with_every_phase_and_a_full_handshake_each_
 }
 
 #[tokio::test]
-async fn certificates_are_refused_for_what_is_wrong_with_them() {
+async fn invalid_certificates_are_rejected_with_a_specific_reason() {
     let root = authority();
     let expired = identity(&root, "localhost", |p| {
         p.not_after = date_time_ymd(2020, 3, 1)
@@ -198,7 +198,7 @@ async fn a_server_without_tls_fails_the_handshake() {
 }
 
 #[tokio::test]
-async fn http_2_is_spoken_where_the_server_speaks_it() {
+async fn http_2_is_used_if_the_server_supports_it() {
     let root = authority();
     let config = Arc::new(config(identity(&root, "localhost", |_| {}), &[b"h2"]));
     let (address, requests) = serve_h2(config);

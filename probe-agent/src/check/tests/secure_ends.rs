@@ -38,7 +38,7 @@ async fn check_tls(address: SocketAddr, http: HttpDraft) -> Checked {
 }
 
 #[tokio::test]
-async fn a_server_may_end_tls_without_saying_so_but_not_cut_a_body() {
+async fn a_missing_close_notify_is_accepted_unless_the_body_is_incomplete() {
     for (answer, whole) in [
         ("\r\nhello", true),
         ("content-length: 5\r\n\r\nhello", true),
@@ -133,7 +133,7 @@ fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static s
 }
 
 #[tokio::test]
-async fn a_server_that_wants_http_1_1_is_asked_once_more() {
+async fn a_request_is_retried_once_if_the_server_requires_http_1_1() {
     for wish in [
         Wish::Reset,
         Wish::GoAway { at_once: false },

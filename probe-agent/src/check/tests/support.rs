@@ -11,7 +11,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::schedule::CheckSpec;
 
-use crate::check::{Bounds, Checker, Options};
+use crate::check::{Checker, Options, TimeLimits};
 use crate::probe::{Checked, Probe};
 
 /// Serves every connection by `handle`, one after the other, for as long as the tests run.
@@ -124,12 +124,12 @@ pub(in crate::check) fn checker_of(
         extra_roots,
     };
     // Neither this process nor a server's thread may get a processor for a while.
-    let bounds = Bounds {
-        late: AMPLE,
-        unneeded: AMPLE / 8,
+    let bounds = TimeLimits {
+        stall_threshold: AMPLE,
+        drain_timeout: AMPLE / 8,
     };
     Checker {
-        bounds,
+        limits: bounds,
         ..Checker::new(options).unwrap()
     }
 }

@@ -51,7 +51,7 @@ async fn a_connection_is_enough_and_ends_without_a_reset() {
 }
 
 #[tokio::test]
-async fn a_text_is_found_however_the_answer_is_cut() {
+async fn expected_text_is_found_across_packet_boundaries() {
     let address = serve(|mut stream| {
         let mut asked = [0; 6];
         stream.read_exact(&mut asked).unwrap();
@@ -69,7 +69,7 @@ async fn a_text_is_found_however_the_answer_is_cut() {
 }
 
 #[tokio::test]
-async fn an_answer_without_the_text_is_down_and_shown() {
+async fn a_response_without_the_expected_text_is_down_and_quoted() {
     let busy = serve(|mut stream| {
         let _ = stream.write_all(b"421 Too many connections\r\n");
     });
@@ -90,7 +90,7 @@ async fn an_answer_without_the_text_is_down_and_shown() {
 }
 
 #[tokio::test]
-async fn servers_that_never_come_to_the_point_are_down_in_time() {
+async fn servers_that_never_send_the_expected_text_are_down_within_the_timeout() {
     let silent = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
@@ -122,7 +122,7 @@ async fn broken_servers_are_down() {
 }
 
 #[tokio::test]
-async fn a_closed_port_is_refused_and_a_denied_address_never_asked() {
+async fn a_closed_port_is_refused_and_a_denied_address_is_never_contacted() {
     let closed = TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()
@@ -137,7 +137,7 @@ async fn a_closed_port_is_refused_and_a_denied_address_never_asked() {
 }
 
 #[tokio::test]
-async fn only_silence_brings_the_hint_of_a_missing_line_end() {
+async fn the_line_ending_hint_appears_only_without_a_response() {
     let silent = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
@@ -149,7 +149,7 @@ async fn only_silence_brings_the_hint_of_a_missing_line_end() {
 }
 
 #[tokio::test]
-async fn a_slow_connection_is_degraded_by_the_options_that_kinds_share() {
+async fn a_slow_connection_is_degraded() {
     let address = serve(|mut stream| {
         std::thread::sleep(Duration::from_millis(50));
         let _ = stream.write_all(b"220 ready\r\n");
@@ -170,7 +170,7 @@ async fn a_slow_connection_is_degraded_by_the_options_that_kinds_share() {
 }
 
 #[tokio::test]
-async fn over_tls_the_certificate_counts_and_no_protocol_of_the_web_is_offered() {
+async fn over_tls_verifies_the_certificate_and_offers_no_http_alpn() {
     let root = authority();
     // Servers of one protocol refuse who offers only others.
     let config = std::sync::Arc::new(config(identity(&root, "localhost", |_| {}), &[b"imap"]));
@@ -210,7 +210,7 @@ async fn over_tls_the_certificate_counts_and_no_protocol_of_the_web_is_offered()
 }
 
 #[tokio::test]
-async fn a_port_without_tls_is_no_certificate() {
+async fn a_tls_check_of_a_plaintext_port_fails() {
     let greeting = serve(|mut stream| {
         let _ = stream.write_all(b"220 ready, and this is no TLS\r\n");
         let _ = stream.read_to_end(&mut Vec::new());

@@ -15,7 +15,7 @@ fn typed(content_type: &str) -> HeaderMap {
 }
 
 #[test]
-fn a_body_is_read_in_the_charset_that_its_answer_names() {
+fn a_body_is_decoded_with_its_declared_charset() {
     let latin1 = b"<p>St\xf6rung</p>";
     let cases: [(&str, &[u8], &str); 16] = [
         ("text/html; charset=ISO-8859-1", latin1, "Störung"),
@@ -62,40 +62,40 @@ fn a_body_is_read_in_the_charset_that_its_answer_names() {
         ("text/html; charset=none", "Störung".as_bytes(), "Störung"),
     ];
     for (content_type, body, expected) in cases {
-        let text = of(&typed(content_type), body);
+        let text = decode(&typed(content_type), body);
         assert!(text.contains(expected), "{content_type}: {text}");
     }
 }
 
 #[test]
-fn a_charset_that_the_server_only_assumes_does_not_spoil_utf_8() {
+fn mislabeled_utf_8_is_decoded_as_utf_8() {
     let headers = typed("text/html; charset=iso-8859-1");
-    assert_eq!(of(&headers, "Störung".as_bytes()), "Störung");
+    assert_eq!(decode(&headers, "Störung".as_bytes()), "Störung");
     // Cut within a character, as a body at its bound may be.
-    assert!(of(&headers, b"St\xc3\xb6rung \xc3").starts_with("Störung"));
+    assert!(decode(&headers, b"St\xc3\xb6rung \xc3").starts_with("Störung"));
     // One broken byte, and no charset.
-    assert!(of(&typed(""), b"St\xc3\xb6rung \xf6!").starts_with("Störung"));
+    assert!(decode(&typed(""), b"St\xc3\xb6rung \xf6!").starts_with("Störung"));
 }
 
 #[test]
-fn a_byte_order_mark_is_no_part_of_the_text() {
-    assert_eq!(of(&typed("application/json"), b"\xef\xbb\xbf{}"), "{}");
+fn a_byte_order_mark_is_stripped() {
+    assert_eq!(decode(&typed("application/json"), b"\xef\xbb\xbf{}"), "{}");
 }
 
 #[test]
-fn usual_texts_are_not_copied() {
+fn normalized_utf_8_is_not_copied() {
     for body in ["{\"status\": \"ok\"}", "Störung"] {
         for content_type in ["", "text/html; charset=utf-8", "text/html; charset=latin1"] {
-            let text = of(&typed(content_type), body.as_bytes());
+            let text = decode(&typed(content_type), body.as_bytes());
             assert!(matches!(text, Cow::Borrowed(_)), "{content_type}");
         }
     }
 }
 
 #[test]
-fn texts_are_composed_on_both_sides() {
+fn body_and_expected_text_are_both_normalized() {
     let apart = "Sto\u{308}rung";
-    assert_eq!(of(&typed(""), apart.as_bytes()), "Störung");
+    assert_eq!(decode(&typed(""), apart.as_bytes()), "Störung");
     let spec = |http| {
         let kind = support::spec("http://a.example/", http).kind;
         kind.http().unwrap().clone()
@@ -139,7 +139,7 @@ fn an_excerpt_is_bounded_and_cut_between_characters() {
 
 proptest! {
     #[test]
-    fn no_page_panics(
+    fn decoding_never_panics(
         content_type in "(text/html|;|charset|=|\"|'| |utf-16|gbk){0,8}",
         page in "(<meta|<\\?xml|<!--|-->|charset|encoding|=|\"|'|/|>|<| |latin1|gbk|\u{308}|ö){0,20}",
         bytes in prop::collection::vec(any::<u8>(), 0..40),
@@ -148,7 +148,7 @@ proptest! {
         let headers = typed(&content_type);
         let whole = [page.as_bytes(), &bytes].concat();
         let body = &whole[cut.min(whole.len())..];
-        let _ = of(&headers, body);
+        let _ = decode(&headers, body);
         prop_assert!(excerpt(&headers, body, false, &SentSecrets::default()).len() <= EXCERPT_MAX);
     }
 }

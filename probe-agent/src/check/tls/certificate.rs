@@ -34,8 +34,8 @@ pub(in crate::check) fn identify(der: &CertificateDer<'_>) -> Option<ServerCerti
     let subject = subject.or_else(|| alt_names(&parsed).into_iter().next());
     Some(ServerCertificate {
         fingerprint: u64::from_be_bytes(*hash.as_ref().first_chunk()?),
-        subject: subject.unwrap_or_else(|| shown(parsed.subject())),
-        issuer: shown(parsed.issuer()),
+        subject: subject.unwrap_or_else(|| display_name(parsed.subject())),
+        issuer: display_name(parsed.issuer()),
         not_after: period(&parsed).not_after,
     })
 }
@@ -101,7 +101,7 @@ pub(super) fn ca_name(ca: &Parsed<'_>) -> String {
     } else {
         "intermediate"
     };
-    format!("{role} CA {}", shown(ca.subject()))
+    format!("{role} CA {}", display_name(ca.subject()))
 }
 
 /// Whether there is a subjectAltName extension, even a malformed one.
@@ -156,7 +156,7 @@ fn matches_host(pattern: &str, host: &str) -> bool {
 }
 
 /// A display name: the common name, else the organization, else the full distinguished name.
-pub(super) fn shown(name: &X509Name<'_>) -> String {
+pub(super) fn display_name(name: &X509Name<'_>) -> String {
     let mut parts = name.iter_common_name().chain(name.iter_organization());
     let part = parts.find_map(|part| part.as_str().ok());
     let text = part.map_or_else(|| name.to_string(), str::to_owned);

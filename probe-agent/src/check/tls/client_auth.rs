@@ -14,7 +14,7 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 
-use super::certificate::{ca_name, period, read, shown};
+use super::certificate::{ca_name, display_name, period, read};
 use super::refused::CERTIFICATE_REQUIRED;
 use crate::probe::Checked;
 
@@ -91,7 +91,7 @@ impl ClientAuth {
             seen.hint = format!(
                 "the server requested a client certificate; check that it trusts the issuer {}, \
                  and that --client-cert includes any intermediate CAs",
-                shown(leaf.issuer())
+                display_name(leaf.issuer())
             );
         }
     }

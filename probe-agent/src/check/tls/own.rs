@@ -19,7 +19,7 @@ const CACHE_MAX: usize = 256;
 
 /// A monitor's parsed TLS settings.
 #[derive(Clone, Default)]
-pub(super) struct Own {
+pub(super) struct MonitorTls {
     /// The trust store, if the monitor adds CAs to the agent's.
     pub(super) trust: Option<Arc<Trust>>,
     /// The client certificate and its key.
@@ -28,7 +28,7 @@ pub(super) struct Own {
 
 /// Parsed settings, keyed by their PEM source.
 #[derive(Default)]
-pub(super) struct Cache(Mutex<HashMap<OwnCertificates, Own>>);
+pub(super) struct Cache(Mutex<HashMap<OwnCertificates, MonitorTls>>);
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -39,9 +39,9 @@ impl fmt::Debug for Cache {
 
 impl Cache {
     /// Parses a monitor's certificates, unless they are cached. `store` is the agent's trust store.
-    pub(super) fn read(&self, own: &OwnCertificates, store: &Trust) -> Result<Own, Failure> {
+    pub(super) fn read(&self, own: &OwnCertificates, store: &Trust) -> Result<MonitorTls, Failure> {
         if own.is_empty() {
-            return Ok(Own::default());
+            return Ok(MonitorTls::default());
         }
         let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(cached) = cache.get(own) {
@@ -50,7 +50,7 @@ impl Cache {
         let read = read(own, store).map_err(|problem| {
             // They were validated when the monitor was saved, but this agent may support less.
             let text = format!("the agent cannot use the monitor's certificates: {problem}");
-            Failure::ours(ReasonCode::AgentCapability, text)
+            Failure::inconclusive(ReasonCode::AgentCapability, text)
         })?;
         if cache.len() >= CACHE_MAX {
             cache.clear();
@@ -60,12 +60,12 @@ impl Cache {
     }
 }
 
-fn read(own: &OwnCertificates, store: &Trust) -> Result<Own, &'static str> {
+fn read(own: &OwnCertificates, store: &Trust) -> Result<MonitorTls, &'static str> {
     let authorities = own.authorities.as_deref().map(certificates).transpose()?;
     let trust = authorities.map(|authorities| Arc::new(store.for_monitor(authorities)));
     let client = own.client.as_ref();
     let client = client.map(|client| client_identity(client, &store.provider));
-    Ok(Own {
+    Ok(MonitorTls {
         trust,
         client: client.transpose()?,
     })

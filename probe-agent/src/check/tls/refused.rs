@@ -13,10 +13,11 @@ use crate::check::failure::{self, Failure};
 /// The reason for an alert that rejects a missing or untrusted client certificate.
 pub(super) const CERTIFICATE_REQUIRED: &str = "the server requires a trusted client certificate";
 /// The hint for an unsupported TLS version or cipher.
-const MODERN: &str = "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GCM or ChaCha20";
+const MODERN_TLS_HINT: &str =
+    "enable TLS 1.2 or 1.3 on the server, with ECDHE and AES-GCM or ChaCha20";
 
 /// The hint for a server that may require STARTTLS.
-pub(in crate::check) const PLAIN_FIRST: &str = "if this port uses STARTTLS, use --smtp, --imap or \
+pub(in crate::check) const STARTTLS_HINT: &str = "if this port uses STARTTLS, use --smtp, --imap or \
     --pop3 with --starttls";
 
 /// The outcome of a handshake that failed. `requested` is whether the server had requested a client
@@ -27,30 +28,31 @@ pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure 
         .and_then(|inner| inner.downcast_ref::<rustls::Error>());
     let Some(inner) = inner else {
         if error.kind() == io::ErrorKind::UnexpectedEof {
-            return handshake("connection closed during the TLS handshake").with_hint(PLAIN_FIRST);
+            return handshake("connection closed during the TLS handshake")
+                .with_hint(STARTTLS_HINT);
         }
         return failure::broken(error, "during the TLS handshake");
     };
-    if let Some(failure) = wants_certificate(error).filter(|_| requested) {
+    if let Some(failure) = client_certificate_alert(error).filter(|_| requested) {
         return failure;
     }
     match inner {
         rustls::Error::NoCertificatesPresented => handshake("the server sent no certificate")
             .with_hint("configure the server with a certificate"),
         rustls::Error::InvalidMessage(_) => {
-            handshake("the server did not respond with TLS").with_hint(PLAIN_FIRST)
+            handshake("the server did not respond with TLS").with_hint(STARTTLS_HINT)
         }
         // Ciphers were already negotiated, so the cause must be the client certificate.
         rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) if requested => {
             no_client_certificate()
         }
-        rustls::Error::AlertReceived(alert) => alerted(*alert, host),
+        rustls::Error::AlertReceived(alert) => alert_failure(*alert, host),
         rustls::Error::PeerIncompatible(
             PeerIncompatible::ServerDoesNotSupportTls12Or13
             | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig,
         ) => old_version(),
         rustls::Error::PeerIncompatible(_) | rustls::Error::PeerMisbehaved(_) => {
-            handshake("the server does not comply with TLS 1.2 or 1.3").with_hint(MODERN)
+            handshake("the server does not comply with TLS 1.2 or 1.3").with_hint(MODERN_TLS_HINT)
         }
         rustls::Error::DecryptError => {
             handshake("a TLS record from the server cannot be decrypted")
@@ -63,7 +65,7 @@ pub(super) fn failed(error: &io::Error, host: &str, requested: bool) -> Failure 
 
 /// The failure for an alert about a missing or rejected client certificate. With TLS 1.3, that
 /// alert arrives after the handshake, when the client has already sent its request.
-pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> {
+pub(in crate::check) fn client_certificate_alert(error: &io::Error) -> Option<Failure> {
     let inner = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     let rustls::Error::AlertReceived(alert) = inner else {
         return None;
@@ -75,8 +77,8 @@ pub(in crate::check) fn wants_certificate(error: &io::Error) -> Option<Failure> 
         | AlertDescription::UnsupportedCertificate
         | AlertDescription::UnknownCA
         | AlertDescription::AccessDenied => Some(no_client_certificate()),
-        AlertDescription::CertificateExpired => Some(refused_client("has expired")),
-        AlertDescription::CertificateRevoked => Some(refused_client("was revoked")),
+        AlertDescription::CertificateExpired => Some(client_certificate_rejected("has expired")),
+        AlertDescription::CertificateRevoked => Some(client_certificate_rejected("was revoked")),
         _ => None,
     }
 }
@@ -89,7 +91,7 @@ fn no_client_certificate() -> Failure {
 }
 
 /// The failure for a client certificate that the server rejected for a stated reason.
-fn refused_client(reason: &str) -> Failure {
+fn client_certificate_rejected(reason: &str) -> Failure {
     handshake(format!(
         "the server rejected the client certificate because it {reason}"
     ))
@@ -101,11 +103,12 @@ fn handshake(text: impl Into<String>) -> Failure {
 }
 
 fn old_version() -> Failure {
-    handshake("the server supports only TLS 1.1 or older, which browsers reject").with_hint(MODERN)
+    handshake("the server supports only TLS 1.1 or older, which browsers reject")
+        .with_hint(MODERN_TLS_HINT)
 }
 
 /// The failure for the alert with which the server aborted the handshake.
-fn alerted(alert: AlertDescription, host: &str) -> Failure {
+fn alert_failure(alert: AlertDescription, host: &str) -> Failure {
     match alert {
         AlertDescription::ProtocolVersion => old_version(),
         // Servers send the same alert for an unknown name and for no shared cipher.

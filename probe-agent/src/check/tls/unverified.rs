@@ -6,8 +6,8 @@ use webpki::Error;
 use x509_parser::x509::X509Version;
 
 use super::certificate::{
-    Parsed, alt_names, ca_name, common_name, common_name_matches, has_alt_names, is_self_issued,
-    period, printable, shown, time, unsupported_key_size,
+    Parsed, alt_names, ca_name, common_name, common_name_matches, display_name, has_alt_names,
+    is_self_issued, period, printable, time, unsupported_key_size,
 };
 use crate::check::failure::Failure;
 
@@ -176,7 +176,7 @@ impl<'a> Chain<'a> {
             ),
             Error::EndEntityUsedAsCa => {
                 let issuer = self.sent.iter().find(|ca| !ca.is_ca());
-                let issuer = shown(issuer.map_or(leaf.issuer(), |ca| ca.subject()));
+                let issuer = display_name(issuer.map_or(leaf.issuer(), |ca| ca.subject()));
                 untrusted(
                     format!("certificate is not trusted: its issuer {issuer} is not a CA"),
                     "reissue the issuer's certificate with basicConstraints=CA:TRUE",
@@ -216,7 +216,7 @@ impl<'a> Chain<'a> {
 
     fn unknown_issuer(&self) -> Failure {
         let last = self.sent.last().copied().unwrap_or(self.leaf);
-        let name = shown(last.issuer());
+        let name = display_name(last.issuer());
         if is_self_issued(last) {
             let text = format!("certificate is not trusted: unknown root CA {name}");
             return untrusted(text, "trust this CA with --tls-ca FILE");
@@ -248,7 +248,7 @@ impl<'a> Chain<'a> {
             .trusted
             .first()
             .map_or(self.leaf.issuer(), |ca| ca.subject());
-        let trusted = shown(trusted);
+        let trusted = display_name(trusted);
         match self.sent.iter().find(|ca| !is_self_issued(ca)) {
             None => untrusted(
                 format!("certificate signature does not match the trusted CA {trusted}"),

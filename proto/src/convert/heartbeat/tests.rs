@@ -74,7 +74,7 @@ fn fields(problems: &Problems) -> Vec<&str> {
 }
 
 #[test]
-fn what_is_answered_may_be_sent_back() {
+fn a_response_is_accepted_as_a_request() {
     let answer = answered(stored());
     assert_eq!(
         (answer.etag.as_str(), answer.slug.as_str()),
@@ -89,7 +89,7 @@ fn what_is_answered_may_be_sent_back() {
 }
 
 #[test]
-fn an_update_changes_what_its_mask_names_and_nothing_else() {
+fn an_update_changes_only_the_fields_in_its_mask() {
     let changed = edited(&of(every(HOUR)), &["spec.every"]).unwrap();
     assert_eq!(changed.schedule, Schedule::Every(HOUR));
     assert_eq!((changed.grace, changed.post_only), (HOUR, true));
@@ -103,7 +103,7 @@ fn an_update_changes_what_its_mask_names_and_nothing_else() {
 }
 
 #[test]
-fn a_named_field_that_is_absent_gets_its_default() {
+fn an_absent_field_in_the_mask_gets_its_default() {
     let bare = of(v1::HeartbeatSpec::default());
     let mask = [
         "spec.grace",
@@ -124,7 +124,7 @@ fn a_named_field_that_is_absent_gets_its_default() {
 }
 
 #[test]
-fn a_part_of_a_cron_schedule_that_is_named_must_be_given() {
+fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
     for path in ["spec.cron.expression", "spec.cron.time_zone"] {
         for given in [every(HOUR), v1::HeartbeatSpec::default()] {
             let refused = edited(&of(given), &[path]).unwrap_err();
@@ -135,7 +135,7 @@ fn a_part_of_a_cron_schedule_that_is_named_must_be_given() {
 }
 
 #[test]
-fn a_period_has_no_time_zone() {
+fn an_interval_schedule_rejects_a_time_zone() {
     let mask = ["spec.cron.time_zone".to_owned()];
     let draft = super::edited(&stored(), &of(cron("", "Europe/Berlin")), &mask).unwrap();
     let refused = draft.check(&Known::default()).unwrap_err();
@@ -147,7 +147,7 @@ fn a_period_has_no_time_zone() {
 }
 
 #[test]
-fn what_has_no_form_in_a_draft_is_refused_by_field() {
+fn unrepresentable_values_are_rejected_with_their_field() {
     let refused = edited(&of(v1::HeartbeatSpec::default()), &["spec"]).unwrap_err();
     assert_eq!(fields(&refused), ["every"]);
     let refused = edited(&of(every(HOUR)), &["spec.cron", "spec.nothing"]).unwrap_err();
@@ -165,7 +165,7 @@ fn what_has_no_form_in_a_draft_is_refused_by_field() {
 }
 
 #[test]
-fn a_ping_says_what_is_known_of_it() {
+fn a_ping_is_converted_with_its_details() {
     let ping = Ping {
         heartbeat: MonitorId::from_bytes([1; 16]),
         seq: 900,

@@ -92,7 +92,7 @@ fn texts(list: &[&str]) -> Option<Vec<String>> {
 }
 
 #[test]
-fn what_is_answered_shows_no_secret_and_may_be_sent_back() {
+fn a_response_masks_secrets_and_is_accepted_as_a_request() {
     let answer = answered(stored());
     let text = format!("{answer:?}").replace("oauth_token_url", "");
     assert!(
@@ -120,7 +120,7 @@ fn of_kind(kind: v1::check_kind::Kind, more: v1::CheckKind) -> v1::Monitor {
 }
 
 #[test]
-fn younger_kinds_come_back_as_they_are_stored_with_the_options_that_they_share() {
+fn non_http_checks_round_trip_with_their_shared_options() {
     use v1::check_kind::Kind;
     let address = || "db.example:5432".to_owned();
     let tcp = Kind::Tcp(v1::TcpCheck {
@@ -155,7 +155,7 @@ fn younger_kinds_come_back_as_they_are_stored_with_the_options_that_they_share()
 }
 
 #[test]
-fn a_mask_names_an_option_and_a_field_of_a_younger_kind() {
+fn a_mask_can_select_options_and_fields_of_non_http_checks() {
     let tcp = |address: &str, expect: &str| {
         v1::check_kind::Kind::Tcp(v1::TcpCheck {
             address: address.to_owned(),
@@ -185,7 +185,7 @@ fn a_mask_names_an_option_and_a_field_of_a_younger_kind() {
 }
 
 #[test]
-fn a_mask_changes_what_it_names_and_nothing_else() {
+fn an_update_changes_only_the_fields_in_its_mask() {
     let wire = v1::Monitor {
         name: "ignored".to_owned(),
         spec: Some(v1::MonitorSpec {
@@ -212,7 +212,7 @@ fn a_mask_changes_what_it_names_and_nothing_else() {
 }
 
 #[test]
-fn a_named_field_that_is_absent_gets_its_default() {
+fn an_absent_field_in_the_mask_gets_its_default() {
     let wire = v1::Monitor::default();
     let mask = [
         "spec.interval",
@@ -230,7 +230,7 @@ fn a_named_field_that_is_absent_gets_its_default() {
 }
 
 #[test]
-fn every_field_that_an_answer_has_may_be_named() {
+fn a_mask_can_select_every_spec_field_of_a_response() {
     let fields = [
         "interval",
         "timeout",
@@ -270,7 +270,7 @@ fn every_field_that_an_answer_has_may_be_named() {
 }
 
 #[test]
-fn what_has_no_form_in_a_draft_is_refused_by_name() {
+fn unrepresentable_values_are_rejected_with_their_field() {
     let mut spec = http("https://example.com");
     spec.severity = 99;
     spec.timeout = Some(prost_types::Duration {
@@ -306,7 +306,7 @@ fn what_has_no_form_in_a_draft_is_refused_by_name() {
 }
 
 #[test]
-fn a_mask_names_no_part_of_a_value_and_nothing_that_is_answered_only() {
+fn a_mask_cannot_select_parts_of_values_or_output_only_fields() {
     for path in [
         "spec.interval.seconds",
         "spec.http.basic.user",
@@ -320,7 +320,7 @@ fn a_mask_names_no_part_of_a_value_and_nothing_that_is_answered_only() {
 }
 
 #[test]
-fn a_view_keeps_its_words() {
+fn a_view_is_converted_to_a_monitor_state() {
     let view = View {
         status: Status::Down,
         since: Time::from_secs(5),
@@ -353,7 +353,7 @@ fn a_view_keeps_its_words() {
 }
 
 #[test]
-fn a_specification_survives_its_message() {
+fn a_specification_round_trips() {
     let full = HttpDraft {
         url: Some("https://api.example.com:8443/a?b=c".into()),
         method: Some("post".into()),
@@ -387,7 +387,7 @@ fn a_specification_survives_its_message() {
 }
 
 #[test]
-fn an_edit_changes_what_it_names_and_what_follows_from_that() {
+fn an_edit_updates_its_fields_and_derived_defaults() {
     let before = check(&MonitorDraft {
         severity: Some("info".into()),
         ..draft(HttpDraft::default())
@@ -419,7 +419,7 @@ fn an_edit_changes_what_it_names_and_what_follows_from_that() {
 }
 
 #[test]
-fn an_edit_takes_away_by_what_is_empty() {
+fn an_edit_clears_fields_with_empty_values() {
     let rich = HttpDraft {
         body: Some("x".into()),
         bearer: Some("t".into()),
@@ -442,7 +442,7 @@ fn an_edit_takes_away_by_what_is_empty() {
 }
 
 #[test]
-fn an_edit_to_an_empty_user_and_password_takes_them_away() {
+fn an_empty_user_and_password_clear_the_credentials() {
     let with_basic = HttpDraft {
         basic: Some("me:secret".into()),
         ..HttpDraft::default()

@@ -14,7 +14,7 @@ use super::assignment::{
     only_position, position_from_wire, position_to_wire, reject_from_wire, reject_to_wire,
 };
 use crate::convert::result::{result_from_wire, result_to_wire};
-use crate::convert::{InvalidMessage, cut, id_bytes, id16, micros, millis};
+use crate::convert::{InvalidMessage, id_bytes, id16, micros, millis, truncate};
 use crate::v1;
 use crate::v1::agent_message::Message;
 
@@ -184,13 +184,13 @@ fn hello_from_wire(wire: v1::Hello) -> Result<Hello, InvalidMessage> {
     Ok(Hello {
         name: Name::parse(&wire.name).map_err(|error| invalid("name", error))?,
         boot: BootId::from_bytes(id16("Hello", "boot_id", &wire.boot_id)?),
-        build: cut(wire.build, BUILD_MAX),
+        build: truncate(wire.build, BUILD_MAX),
         protocols: Protocols {
             oldest: wire.protocol_min,
             newest: wire.protocol_max,
         },
         capabilities: capabilities
-            .map(|capability| cut(capability, CAPABILITIES_MAX))
+            .map(|capability| truncate(capability, CAPABILITIES_MAX))
             .collect(),
         region: Region::parse(&wire.region).map_err(|error| invalid("region", error))?,
         have: only_position("Hello", "have", &wire.have)?,

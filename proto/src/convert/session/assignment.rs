@@ -11,7 +11,7 @@ use vigilmon_common::schedule::{Assignment, CheckSpec};
 use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
 
 use crate::convert::spec::{kind_from_wire, kind_to_wire};
-use crate::convert::{InvalidMessage, cut, id_bytes, id16, millis};
+use crate::convert::{InvalidMessage, id_bytes, id16, millis, truncate};
 use crate::v1;
 
 /// Longest text of a rejection, in bytes.
@@ -91,7 +91,7 @@ pub fn assigned_from_wire(wire: v1::Assignment) -> Result<Assigned, InvalidMessa
             reject: Reject {
                 monitor,
                 why,
-                text: cut(text, TEXT_MAX),
+                text: truncate(text, TEXT_MAX),
             },
         },
     })
@@ -199,6 +199,6 @@ pub(super) fn reject_from_wire(wire: v1::Rejection) -> Result<Reject, InvalidMes
     Ok(Reject {
         monitor: MonitorId::from_bytes(id16("Rejection", "monitor", &wire.monitor)?),
         why,
-        text: cut(wire.text, TEXT_MAX),
+        text: truncate(wire.text, TEXT_MAX),
     })
 }

@@ -106,7 +106,7 @@ pub fn coordinator_message_from_wire(
 pub fn ack_to_wire(ack: &Ack) -> v1::Ack {
     let refused = ack.refused.iter().map(|refused| v1::RefusedResult {
         seq: refused.seq,
-        reason: refused_why_to_wire(refused.why).into(),
+        reason: rejection_reason_to_wire(refused.why).into(),
         text: String::new(),
     });
     v1::Ack {
@@ -131,7 +131,7 @@ pub fn ack_from_wire(wire: v1::Ack) -> Result<Ack, InvalidMessage> {
     }
     let refused = wire.refused.iter().map(|refused| Refused {
         seq: refused.seq,
-        why: refused_why_from_wire(refused.reason),
+        why: rejection_reason_from_wire(refused.reason),
     });
     Ok(Ack {
         seq: wire.seq,
@@ -258,7 +258,7 @@ fn ids_from_wire(
     ids.iter().map(id).collect()
 }
 
-const fn refused_why_to_wire(why: RefusedWhy) -> v1::RefusalReason {
+const fn rejection_reason_to_wire(why: RefusedWhy) -> v1::RefusalReason {
     match why {
         RefusedWhy::MonitorGone => v1::RefusalReason::MonitorGone,
         RefusedWhy::TooOld => v1::RefusalReason::TooOld,
@@ -267,7 +267,7 @@ const fn refused_why_to_wire(why: RefusedWhy) -> v1::RefusalReason {
     }
 }
 
-fn refused_why_from_wire(why: i32) -> RefusedWhy {
+fn rejection_reason_from_wire(why: i32) -> RefusedWhy {
     match v1::RefusalReason::try_from(why) {
         Ok(v1::RefusalReason::MonitorGone) => RefusedWhy::MonitorGone,
         Ok(v1::RefusalReason::TooOld) => RefusedWhy::TooOld,

@@ -32,7 +32,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 static KEYS: SpecTable = SpecTable {
     what: "a DNS check",
     keys: &[
-        key("name", Text(check!(Dns, "dns", name)), "Domain name to query").needed()
+        key("name", Text(check!(Dns, "dns", name)), "Domain name to query").required()
             .flag("--dns <NAME>")
             .label("DNS name").example("example.com").hint(""),
         key("record", Word(&DNS_RECORDS, check!(Dns, "dns", record)),

@@ -25,7 +25,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 static KEYS: SpecTable = SpecTable {
     what: "a domain check",
     keys: &[
-        key("name", Text(check!(Domain, "domain", name)), "Registered domain, such as example.com").needed()
+        key("name", Text(check!(Domain, "domain", name)), "Registered domain, such as example.com").required()
             .flag_with_help("--domain <NAME>", "Registered domain whose expiry to check, such as example.com")
             .label("Domain").example("example.com").hint("The registered domain, without www."),
         key("expiry_warn", Durations(check!(Domain, "domain", expiry_warn)),

@@ -22,7 +22,7 @@ pub(in crate::keys) const TYPE: SpecKey = check_type(
 static KEYS: SpecTable = SpecTable {
     what: "a ping check",
     keys: keys_without_tls![
-        key("host", Text(check!(Ping, "ping", host)), "Hostname or IP address to ping").needed()
+        key("host", Text(check!(Ping, "ping", host)), "Hostname or IP address to ping").required()
             .flag("--ping <HOST>")
             .example("router.example.com").hint(""),
         key("packets", Count(check!(Ping, "ping", packets)), "Number of packets to send, 1 to 20")

@@ -51,7 +51,7 @@ const TLS_OPTIONS: &str = "TLS options";
 pub(super) const fn address(field: SpecField<String>) -> SpecKey {
     let help = "Host and port, such as db.internal:5432 or [2001:db8::1]:22";
     key("address", Text(field), help)
-        .needed()
+        .required()
         .label("Address")
         .hint("Host and port.")
 }
@@ -59,7 +59,7 @@ pub(super) const fn address(field: SpecField<String>) -> SpecKey {
 /// The target as a URL whose query values are secrets.
 pub(super) const fn web_url(field: SpecField<String>) -> SpecKey {
     key("url", Text(field), "URL to check")
-        .needed()
+        .required()
         .web_url()
         .label("URL")
         .hint("")
@@ -70,7 +70,7 @@ pub(super) const fn web_url(field: SpecField<String>) -> SpecKey {
 pub const fn server_url(field: SpecField<String>) -> SpecKey {
     let help = "Connection URL; a password in it is stored as `password`";
     key("url", Text(field), help)
-        .needed()
+        .required()
         .server_url()
         .label("URL")
         .hint("A password in the URL is stored separately and never displayed.")

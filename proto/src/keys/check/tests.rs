@@ -14,7 +14,7 @@ fn back(wire: &v1::CheckKind) -> Kind {
 }
 
 #[test]
-fn every_type_of_records_and_every_code_survives_the_wire() {
+fn every_dns_record_type_and_response_code_round_trips() {
     let rcodes = (0..6).map(|number| (Record::default(), Rcode(number)));
     let records = Record::ALL
         .into_iter()
@@ -38,7 +38,7 @@ fn every_type_of_records_and_every_code_survives_the_wire() {
 }
 
 #[test]
-fn pings_and_questions_come_back_whole() {
+fn ping_and_dns_checks_round_trip() {
     let options = OptionsDraft {
         ip: Some("4".to_owned()),
         max_latency: Some(Duration::from_secs(2)),
@@ -69,7 +69,7 @@ fn pings_and_questions_come_back_whole() {
 }
 
 #[test]
-fn a_value_that_a_newer_version_has_is_refused_by_name() {
+fn an_unknown_enum_value_is_rejected_with_its_field() {
     let dns = v1::DnsCheck {
         name: "example.com".to_owned(),
         record: 65,

@@ -22,7 +22,7 @@ static KEYS: SpecTable = SpecTable {
     keys: keys_without_tls![
         address(check!(Udp, "udp", address)).example("game.example.com:27960")
             .flag_with_help("--udp <HOST:PORT>", "UDP port to check; requires --send"),
-        send(check!(Udp, "udp", send)).needed().example(r"status\n"),
+        send(check!(Udp, "udp", send)).required().example(r"status\n"),
         expect(check!(Udp, "udp", expect))
             .help("Text that a reply must contain; supports the same escapes")
             .hint("Supports the same escapes. Leave empty to accept any reply."),

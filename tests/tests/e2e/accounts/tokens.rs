@@ -24,7 +24,7 @@ fn token(cli: &Cli, role: &str, name: &str) -> String {
 }
 
 #[test]
-fn a_token_reaches_as_far_as_its_role_until_it_is_revoked() {
+fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let secret = cli.ok(&["token", "add", "--role", "viewer", "--label", "wall"]);
@@ -80,7 +80,7 @@ fn a_token_reaches_as_far_as_its_role_until_it_is_revoked() {
 }
 
 #[test]
-fn the_audit_log_names_the_token_that_did_it_over_a_restart() {
+fn the_audit_log_records_the_acting_token_across_a_restart() {
     let mut scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -123,7 +123,7 @@ fn the_audit_log_names_the_token_that_did_it_over_a_restart() {
 }
 
 #[test]
-fn a_region_is_shown_as_it_is_called_and_stays_while_something_uses_it() {
+fn a_region_shows_its_display_name_and_cannot_be_removed_while_in_use() {
     let up = Up::start(&Options::new().args(&["--regions", "us-east"]));
     let cli = up.cli();
     let receiver = Receiver::start();

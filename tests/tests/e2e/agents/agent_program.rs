@@ -28,7 +28,7 @@ fn says(process: &Process, text: &str) {
 }
 
 #[test]
-fn all_that_is_wrong_with_an_agents_flags_is_named_and_nothing_starts() {
+fn all_invalid_agent_flags_are_reported_before_startup() {
     let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
     let flags = [
         "--coordinator=http://h",
@@ -52,7 +52,7 @@ fn all_that_is_wrong_with_an_agents_flags_is_named_and_nothing_starts() {
 }
 
 #[test]
-fn an_agent_says_why_it_has_no_session_and_waits() {
+fn an_agent_logs_why_it_cannot_connect_and_retries() {
     let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
     let nobody = format!(
         "--coordinator=https://127.0.0.1:{}",
@@ -68,7 +68,7 @@ fn an_agent_says_why_it_has_no_session_and_waits() {
 }
 
 #[test]
-fn a_refused_token_is_said_and_an_agent_in_work_ends_in_order() {
+fn a_rejected_token_is_logged_and_a_running_agent_stops_gracefully() {
     let scene = Scene::start();
     let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
     let coordinator = format!("--coordinator=https://{}", scene.up.grpc());

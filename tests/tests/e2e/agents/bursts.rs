@@ -13,7 +13,7 @@ const PAGES: usize = 40;
 const ALL_CHECKED_WITHIN: Duration = Duration::from_secs(45);
 
 #[test]
-fn many_monitors_of_a_site_with_a_rate_limit_open_no_incident_when_they_begin_or_begin_again() {
+fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
     let mut scene = Scene::start();
     let site = Target::start();
     site.limit(RateLimit {

@@ -107,7 +107,7 @@ fn connected(cli: &Cli) -> Vec<String> {
 }
 
 #[test]
-fn agents_on_other_machines_connect_by_address_with_the_settings_that_come_with_them() {
+fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     let folder = TempDir::with_prefix("vigilmon-machines-").unwrap();
     let [first, second, third] = REGIONS;
     let late = "sa-east";

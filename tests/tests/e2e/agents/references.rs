@@ -23,7 +23,7 @@ fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
 }
 
 #[test]
-fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
+fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
     let ((reference, reference_is_silent), (silent, _is_silent)) = (silent_port(), silent_port());
     let scene =
         Scene::with_email_and(|options, _| options.args(&["--references", &reference.to_string()]));
@@ -63,7 +63,7 @@ fn a_blind_region_is_one_message_and_the_answers_that_it_gets_count() {
 }
 
 #[test]
-fn only_references_on_the_path_of_a_check_excuse_it() {
+fn only_references_on_the_path_of_a_check_make_it_inconclusive() {
     let folder = tempfile::tempdir().unwrap();
     let network = Network::of(&MACHINES, &folder.path().join("network"));
     // Nothing leads out of this network. In it, 10.77.0.2 refuses connections and nobody has other addresses.

@@ -18,7 +18,7 @@ const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
 const LOST_WITHIN: Duration = Duration::from_secs(120);
 
 #[test]
-fn coordinator_and_agents_of_their_own_do_the_main_job_and_outlive_each_other() {
+fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
     let mut coordinator = Up::start(&Options::coordinator());
     let agents = REGIONS.map(|region| Agent::start(&coordinator, region));
     let receiver = Receiver::start();
@@ -69,7 +69,7 @@ fn coordinator_and_agents_of_their_own_do_the_main_job_and_outlive_each_other() 
 }
 
 #[test]
-fn a_region_that_loses_all_its_agents_is_told_once_and_no_target_is_blamed() {
+fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
     let scene = Scene::with_email();
     let mut agent = Agent::start(&scene.up, REGION);
     let target = Target::start();
@@ -115,7 +115,7 @@ fn a_region_that_loses_all_its_agents_is_told_once_and_no_target_is_blamed() {
 }
 
 #[test]
-fn an_outage_is_heard_after_the_coordinator_was_away_for_its_beginning() {
+fn an_outage_that_began_during_coordinator_downtime_is_notified() {
     let mut scene = Scene::with_email();
     let agents = ["sa-east", "af-south"].map(|region| Agent::start(&scene.up, region));
     let target = Target::start();
@@ -143,7 +143,7 @@ fn an_outage_is_heard_after_the_coordinator_was_away_for_its_beginning() {
 }
 
 #[test]
-fn a_revoked_agent_is_shown_the_door() {
+fn a_revoked_agent_is_disconnected() {
     let scene = Scene::start();
     let mut agent = Agent::start(&scene.up, REGION);
     let of_region = || {

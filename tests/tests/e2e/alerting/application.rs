@@ -69,7 +69,7 @@ fn says(body: &str, word: &str) -> bool {
 }
 
 #[test]
-fn the_applications_say_503_while_a_database_is_away_and_heal_by_themselves() {
+fn the_applications_return_503_while_a_database_is_down_and_then_recover() {
     let mut applications = Applications::start();
     applications.expect(200, "ok");
 
@@ -85,7 +85,7 @@ fn the_applications_say_503_while_a_database_is_away_and_heal_by_themselves() {
 }
 
 #[test]
-fn a_database_that_stops_makes_one_true_alert_a_channel_and_one_recovery() {
+fn a_stopped_database_causes_one_alert_and_one_recovery_per_channel() {
     outage(
         |databases| databases.postgres.stop(),
         |databases| databases.postgres.start_again(),
@@ -93,7 +93,7 @@ fn a_database_that_stops_makes_one_true_alert_a_channel_and_one_recovery() {
 }
 
 #[test]
-fn a_cache_that_stops_makes_one_true_alert_a_channel_and_one_recovery() {
+fn a_stopped_cache_causes_one_alert_and_one_recovery_per_channel() {
     outage(
         |databases| databases.redis.stop(),
         |databases| databases.redis.start_again(),

@@ -69,7 +69,7 @@ impl Chat {
 }
 
 #[test]
-fn an_incident_and_its_end_arrive_with_their_facts() {
+fn an_incident_and_its_resolution_arrive_with_their_details() {
     let mut chat = Chat::start();
     chat.fail();
     let place = place(&chat.target.url());
@@ -129,7 +129,7 @@ fn an_incident_and_its_end_arrive_with_their_facts() {
 }
 
 #[test]
-fn a_service_that_asks_for_time_gets_it() {
+fn retry_after_from_a_chat_service_is_respected() {
     let chat = Chat::start();
     chat.slack
         .refuse(429, "rate_limited", Some(LIMIT.as_secs()));
@@ -159,7 +159,7 @@ fn a_service_that_asks_for_time_gets_it() {
 }
 
 #[test]
-fn a_limit_of_any_version_of_discord_is_kept_to_and_no_longer() {
+fn discord_retry_delays_are_correct_in_every_api_version() {
     let chat = Chat::start();
     let url = chat.discord.url_at(10);
     chat.cli
@@ -176,7 +176,7 @@ fn a_limit_of_any_version_of_discord_is_kept_to_and_no_longer() {
 }
 
 #[test]
-fn a_webhook_that_was_deleted_switches_its_channel_off() {
+fn a_deleted_webhook_disables_its_channel() {
     let chat = Chat::start();
     chat.discord.delete();
     chat.fail();
@@ -189,7 +189,7 @@ fn a_webhook_that_was_deleted_switches_its_channel_off() {
 }
 
 #[test]
-fn a_refusal_is_told_in_the_words_of_the_service_and_without_the_url() {
+fn a_rejection_quotes_the_service_and_omits_the_url() {
     let chat = Chat::start();
     let slack = chat.slack.url_of(&format!("/services/T0/B0/{CANARY}"));
     let discord = chat.discord.url_of(CANARY);
@@ -227,7 +227,7 @@ fn a_refusal_is_told_in_the_words_of_the_service_and_without_the_url() {
 }
 
 #[test]
-fn what_slack_cannot_take_goes_to_its_fallback() {
+fn an_undeliverable_slack_notification_goes_to_the_fallback() {
     let chat = Chat::start();
     let gone = chat.slack.url_of("/services/T0/B0/gone");
     let add = ["channel", "add", "gone", "--slack", &gone];
@@ -245,7 +245,7 @@ fn what_slack_cannot_take_goes_to_its_fallback() {
 }
 
 #[test]
-fn the_page_on_channels_does_what_it_says() {
+fn the_documented_channel_examples_work() {
     let scene = Scene::with_email();
     let (slack, discord) = (Slack::start(), Discord::start());
     let reader = Reader::new();

@@ -11,7 +11,7 @@ use vigilmon_tests::wait;
 use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
 
 #[test]
-fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
+fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() {
     const HOLD: [&str; 2] = ["--flap-hold", "15s"];
     let mut scene = Scene::with_email_and(|options, _| options.args(&HOLD));
     let site = Target::start();
@@ -96,7 +96,7 @@ fn a_site_that_breaks_eight_times_sends_seven_messages_also_over_a_restart() {
 }
 
 #[test]
-fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
+fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
     let mut scene = Scene::with_email();
     scene.cli.ok(&[
         "route",
@@ -164,7 +164,7 @@ fn a_region_that_fails_alone_is_one_message_and_hides_no_true_outage() {
 }
 
 #[test]
-fn saving_advises_and_showing_promises_as_documented() {
+fn advice_and_detection_time_are_printed_as_documented() {
     let scene = Scene::with_email();
     let site = Target::start();
     let added = scene
@@ -221,7 +221,7 @@ fn saving_advises_and_showing_promises_as_documented() {
 }
 
 #[test]
-fn a_long_hold_and_malformed_references_are_refused_together() {
+fn an_excessive_flap_hold_and_malformed_references_are_rejected_together() {
     let folder = tempfile::tempdir().unwrap();
     let references = "example.com,10.0.0.1:70000";
     let done = run_without_context(

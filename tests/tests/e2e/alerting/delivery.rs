@@ -12,7 +12,7 @@ use vigilmon_tests::wait;
 use crate::scene::{EVERY, HOOK, MAIL, SOON, Scene, first_answer, wall};
 
 #[test]
-fn a_receiver_that_fails_first_gets_the_same_message_again() {
+fn a_failed_delivery_is_retried_with_the_same_notification() {
     let scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -73,7 +73,7 @@ fn a_test_message_reaches_the_channel_and_opens_no_incident() {
 }
 
 #[test]
-fn a_receiver_that_asks_for_time_gets_it() {
+fn retry_after_from_a_webhook_is_respected() {
     const WAIT: u64 = 12;
     let scene = Scene::with_email();
     let target = Target::start();
@@ -101,7 +101,7 @@ fn a_receiver_that_asks_for_time_gets_it() {
 }
 
 #[test]
-fn a_receiver_that_wants_no_more_is_switched_off_and_said_so() {
+fn a_webhook_that_is_gone_is_disabled_and_reported() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -128,7 +128,7 @@ fn a_receiver_that_wants_no_more_is_switched_off_and_said_so() {
 }
 
 #[test]
-fn an_answer_without_an_end_counts_by_its_status() {
+fn an_endless_response_is_evaluated_by_its_status() {
     let scene = Scene::with_email();
     scene.receiver.behave(HOOK, Manner::Endless);
     let done = scene.cli.ok(&["channel", "test", HOOK]);
@@ -137,7 +137,7 @@ fn an_answer_without_an_end_counts_by_its_status() {
 }
 
 #[test]
-fn a_receiver_that_never_answers_is_given_twenty_seconds() {
+fn a_delivery_times_out_after_twenty_seconds() {
     let scene = Scene::with_email();
     scene.receiver.behave(HOOK, Manner::Hang);
     let done = scene.cli.run(&["channel", "test", HOOK]);
@@ -146,7 +146,7 @@ fn a_receiver_that_never_answers_is_given_twenty_seconds() {
 }
 
 #[test]
-fn a_message_is_sent_again_as_the_same_message() {
+fn a_resent_notification_is_identical() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);

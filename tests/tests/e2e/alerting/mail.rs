@@ -69,7 +69,7 @@ impl Office {
 }
 
 #[test]
-fn mail_goes_encrypted_and_with_the_password_to_relays_of_both_kinds() {
+fn email_is_sent_with_authentication_over_starttls_and_implicit_tls() {
     for protection in [Protection::StartTls, Protection::Wrapped] {
         let relay = MailServer::start_with(protection, Some((USER, PASSWORD)));
         let office = Office::start(&relay, &relay.url_for(Some((USER, PASSWORD))));
@@ -81,7 +81,7 @@ fn mail_goes_encrypted_and_with_the_password_to_relays_of_both_kinds() {
 }
 
 #[test]
-fn a_wrong_password_is_told_and_not_shown() {
+fn a_wrong_password_is_reported_but_not_shown() {
     let relay = MailServer::start_with(Protection::StartTls, Some((USER, "another one")));
     let mut office = Office::start(&relay, &relay.url_for(Some((USER, PASSWORD))));
     let said = office.fails(&relay);
@@ -92,7 +92,7 @@ fn a_wrong_password_is_told_and_not_shown() {
 }
 
 #[test]
-fn a_relay_that_wants_a_password_is_not_asked_without_one_in_vain() {
+fn missing_smtp_credentials_are_reported_with_the_fix() {
     let relay = MailServer::start_with(Protection::StartTls, Some((USER, PASSWORD)));
     let mut office = Office::start(&relay, &relay.url_for(None));
     let said = office.fails(&relay);
@@ -103,7 +103,7 @@ fn a_relay_that_wants_a_password_is_not_asked_without_one_in_vain() {
 }
 
 #[test]
-fn a_relay_of_an_unknown_authority_gets_nothing() {
+fn an_smtp_server_with_an_untrusted_ca_receives_nothing() {
     for protection in [Protection::StartTls, Protection::Wrapped] {
         let relay = MailServer::start_with(protection, None);
         let url = relay.url_for(None);
@@ -119,7 +119,7 @@ fn a_relay_of_an_unknown_authority_gets_nothing() {
 }
 
 #[test]
-fn a_relay_without_encryption_gets_mail_only_where_that_was_allowed() {
+fn plaintext_smtp_is_used_only_if_allowed() {
     let relay = MailServer::start();
     let required = relay.url().replace("tls=none", "tls=required");
     let mut office = Office::start(&relay, &required);
@@ -159,7 +159,7 @@ fn refused(delivery: &Value) -> Vec<(&str, &str, bool)> {
 }
 
 #[test]
-fn whoever_can_get_the_mail_gets_it_once_and_who_could_not_gets_it_later_in_order() {
+fn only_deferred_recipients_are_retried_and_in_order() {
     let relay = MailServer::start_as(&["--strict"]);
     relay.refuse(&REFUSALS);
     let office = Office::start(&relay, &relay.url());
@@ -213,7 +213,7 @@ fn whoever_can_get_the_mail_gets_it_once_and_who_could_not_gets_it_later_in_orde
 }
 
 #[test]
-fn a_relay_that_is_slow_to_take_the_text_gets_the_mail_once() {
+fn a_slow_smtp_server_receives_the_email_once() {
     let relay = MailServer::start_as(&["--slow", "35"]);
     let office = Office::start(&relay, &relay.url());
     let done = office.cli.run(&["channel", "test", "mail"]);
@@ -226,7 +226,7 @@ fn a_relay_that_is_slow_to_take_the_text_gets_the_mail_once() {
 }
 
 #[test]
-fn a_name_that_a_strict_relay_refuses_is_told_with_the_setting_that_mends_it() {
+fn a_rejected_ehlo_name_is_reported_with_the_setting_to_fix() {
     let relay = MailServer::start_as(&["--strict"]);
     let options = Options::new()
         .env("VIGILMON_SMTP_URL", &relay.url())
@@ -243,7 +243,7 @@ fn a_name_that_a_strict_relay_refuses_is_told_with_the_setting_that_mends_it() {
 }
 
 #[test]
-fn addresses_of_any_language_get_their_mail_where_the_relay_can_take_them() {
+fn internationalized_addresses_work_if_the_server_supports_them() {
     let relay = MailServer::start();
     let office = Office::start(&relay, &relay.url());
     let to = "käthe@bücher.example,ops@bücher.example";

@@ -12,7 +12,7 @@ use crate::heartbeats::{Ward, pass, ping};
 use crate::scene::{HOOK, SOON};
 
 #[test]
-fn the_manual_leads_to_a_drill_that_reaches_everybody_or_fails() {
+fn the_documented_drill_reaches_every_channel_or_fails() {
     let (up, reader) = (Up::start(&Options::new()), Reader::new());
     let [site, team, phone] = [(); 3].map(|()| Target::start());
     team.behave(Behaviour::body("ok"));
@@ -46,7 +46,7 @@ fn the_manual_leads_to_a_drill_that_reaches_everybody_or_fails() {
 }
 
 #[test]
-fn reminders_have_keys_of_their_own_outlive_a_restart_and_end_with_the_acknowledgement() {
+fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
     let mut ward = Ward::start();
     ward.cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1s"]);
@@ -70,7 +70,7 @@ fn reminders_have_keys_of_their_own_outlive_a_restart_and_end_with_the_acknowled
 }
 
 #[test]
-fn another_vigilmon_misses_a_coordinator_that_runs_but_cannot_store() {
+fn the_dead_mans_switch_detects_a_running_coordinator_that_cannot_store() {
     let (watcher, mut postgres) = (Ward::start(), Postgres::start());
     let url = watcher.add("vigilmon", &["--every", "1h"]);
     let pings = || watcher.show("vigilmon")["pings"].as_u64().unwrap();

@@ -12,7 +12,7 @@ use crate::scene::{ALERT_WITHIN, EVERY, HOOK, MAIL, SOON, Scene, first_answer, p
 const WITHIN_TWO_MINUTES: Duration = Duration::from_secs(120);
 
 #[test]
-fn an_answer_that_is_not_2xx_or_does_not_come_in_time_is_a_failure() {
+fn a_non_2xx_response_or_a_timeout_is_a_failure() {
     let scene = Scene::with_email();
     let (broken, silent) = (Target::start(), Target::start());
     scene.watch("broken", &broken.url(), &[]);
@@ -31,7 +31,7 @@ fn an_answer_that_is_not_2xx_or_does_not_come_in_time_is_a_failure() {
 }
 
 #[test]
-fn statuses_are_expected_exactly_as_a_list_or_as_a_range() {
+fn the_expected_status_can_be_a_code_a_list_or_a_range() {
     let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();
@@ -54,7 +54,7 @@ fn statuses_are_expected_exactly_as_a_list_or_as_a_range() {
 }
 
 #[test]
-fn a_region_that_fails_alone_for_long_is_told_where_a_route_asks_for_it() {
+fn a_lasting_regional_failure_is_notified_if_a_route_matches() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.cli.ok(&["route", "add", "whole", "--to", HOOK]);
@@ -73,7 +73,7 @@ fn a_region_that_fails_alone_for_long_is_told_where_a_route_asks_for_it() {
 }
 
 #[test]
-fn failures_in_a_row_are_counted_a_second_apart_and_wait_for_no_interval() {
+fn consecutive_failures_are_checked_a_second_apart_regardless_of_the_interval() {
     let scene = Scene::with_email();
     let target = Target::start();
     slow_monitor(&scene, &target, &["--every", "30s", "--failures", "3"]);
@@ -98,7 +98,7 @@ fn failures_in_a_row_are_counted_a_second_apart_and_wait_for_no_interval() {
 }
 
 #[test]
-fn at_an_interval_of_a_minute_an_outage_is_told_within_two_and_seconds_after_it_was_seen() {
+fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_failure() {
     let scene = Scene::with_email();
     let target = Target::start();
     slow_monitor(&scene, &target, &["--every", "60s"]);
@@ -133,7 +133,7 @@ fn slow_monitor(scene: &Scene, target: &Target, more: &[&str]) {
 }
 
 #[test]
-fn sixty_failing_checks_make_one_message_a_channel() {
+fn sixty_failed_checks_send_one_notification_per_channel() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -146,7 +146,7 @@ fn sixty_failing_checks_make_one_message_a_channel() {
 }
 
 #[test]
-fn what_is_slow_is_degraded_and_opens_no_incident() {
+fn a_slow_target_is_degraded_and_opens_no_incident() {
     let scene = Scene::with_email();
     let target = Target::start();
     let limits = ["--degraded-latency", "200ms,800ms"];
@@ -168,7 +168,7 @@ fn what_is_slow_is_degraded_and_opens_no_incident() {
 }
 
 #[test]
-fn a_channel_hears_of_failures_or_of_recoveries_as_its_route_says() {
+fn a_route_selects_failure_or_recovery_notifications() {
     let scene = Scene::with_email();
     let target = Target::start();
     for (route, event, to) in [("downs", "opened", HOOK), ("ups", "resolved", MAIL)] {

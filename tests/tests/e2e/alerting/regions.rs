@@ -95,7 +95,7 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
 }
 
 #[test]
-fn any_region_is_enough_where_the_quorum_says_so_but_one_lost_packet_is_not() {
+fn quorum_any_alerts_for_one_region_but_not_for_one_lost_packet() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &["--quorum", "any"]);
@@ -150,7 +150,7 @@ fn an_alert_does_not_wait_for_the_interval() {
 }
 
 #[test]
-fn a_new_monitor_is_checked_at_once_in_every_region() {
+fn a_new_monitor_is_checked_immediately_in_every_region() {
     let scene = Scene::with_email();
     let target = Target::start();
     let url = target.url();

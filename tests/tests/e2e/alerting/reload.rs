@@ -15,7 +15,7 @@ const MONITOR: &str = "flask";
 const RESULTS: usize = 4;
 
 #[test]
-fn a_rolling_restart_of_the_target_raises_nothing() {
+fn a_rolling_restart_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
     // No request may fail here, so each is given the time that a fork may take.
@@ -33,7 +33,7 @@ fn a_rolling_restart_of_the_target_raises_nothing() {
 }
 
 #[test]
-fn a_worker_of_the_target_that_is_killed_raises_nothing() {
+fn a_killed_worker_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
     let scene = watched(&flask, "1s");

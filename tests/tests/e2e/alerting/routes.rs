@@ -54,7 +54,7 @@ fn wait_for_later(scene: &Scene, kind: &str, monitor: &str) -> receiver::Deliver
 }
 
 #[test]
-fn what_is_critical_goes_to_webhook_and_mail_by_one_route_and_nothing_else_does() {
+fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
     let scene = Scene::with_email();
     let to = [HOOK, MAIL].join(",");
     let add = [
@@ -87,7 +87,7 @@ fn what_is_critical_goes_to_webhook_and_mail_by_one_route_and_nothing_else_does(
 }
 
 #[test]
-fn a_monitors_own_channels_are_told_beside_those_of_the_routes() {
+fn a_monitors_channels_are_notified_in_addition_to_routes() {
     let scene = Scene::with_email();
     scene.cli.ok(&["route", "add", "all", "--to", HOOK]);
     let target = Target::start();
@@ -98,7 +98,7 @@ fn a_monitors_own_channels_are_told_beside_those_of_the_routes() {
 }
 
 #[test]
-fn a_second_channel_hears_of_what_nobody_acknowledged_and_of_its_end() {
+fn an_escalation_channel_receives_an_unacknowledged_incident_and_its_resolution() {
     let scene = escalating("2s");
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -124,7 +124,7 @@ fn a_second_channel_hears_of_what_nobody_acknowledged_and_of_its_end() {
 
 /// The step of another incident, which began later, is the sign that this one's time has passed.
 #[test]
-fn no_step_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
+fn an_acknowledgment_stops_escalation_but_not_the_recovery_notification() {
     let after = Duration::from_secs(15);
     let scene = escalating("15s");
     let (taken, left) = (Target::start(), Target::start());
@@ -149,7 +149,7 @@ fn no_step_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
 }
 
 #[test]
-fn a_step_outlives_the_coordinator() {
+fn an_escalation_step_survives_a_restart() {
     let mut scene = escalating("6s");
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -168,7 +168,7 @@ fn a_step_outlives_the_coordinator() {
 }
 
 #[test]
-fn an_explanation_names_who_hears_by_what_and_why_others_do_not() {
+fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch(
@@ -240,7 +240,7 @@ regional incidents of site (warning)
 }
 
 #[test]
-fn a_change_names_whom_it_leaves_without_a_channel() {
+fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("shop", &target.url(), &["--severity", "warning"]);
@@ -305,7 +305,7 @@ fn a_change_names_whom_it_leaves_without_a_channel() {
 }
 
 #[test]
-fn a_route_that_fits_nothing_yet_is_saved_with_a_warning() {
+fn a_route_that_matches_nothing_is_saved_with_a_warning() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("shop", &target.url(), &["--label", "team=web"]);
@@ -321,7 +321,7 @@ fn a_route_that_fits_nothing_yet_is_saved_with_a_warning() {
 }
 
 #[test]
-fn an_edited_route_keeps_what_was_not_named() {
+fn an_edited_route_keeps_unspecified_fields() {
     let scene = escalating("5m");
     let edit = [
         "route",

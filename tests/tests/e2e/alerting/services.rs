@@ -33,7 +33,7 @@ fn add_all(cli: &Cli, services: &Services) {
 }
 
 #[test]
-fn every_service_hears_of_an_incident_and_one_tap_in_ntfy_stops_the_steps() {
+fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
     let (mut scene, services, site) = (Scene::with_email(), Services::start(), Target::start());
     let cli = scene.up.cli();
     add_all(&cli, &services);
@@ -116,7 +116,7 @@ fn every_service_hears_of_an_incident_and_one_tap_in_ntfy_stops_the_steps() {
 }
 
 #[test]
-fn channels_outlive_a_restart_an_export_and_their_form() {
+fn channels_survive_a_restart_an_export_and_a_form_submission() {
     let (mut up, services) = (Up::start(&Options::new()), Services::start());
     let cli = up.cli();
     add_all(&cli, &services);
@@ -167,7 +167,7 @@ fn channels_outlive_a_restart_an_export_and_their_form() {
 }
 
 #[test]
-fn what_cannot_work_is_refused_at_once_or_in_the_words_of_the_service() {
+fn invalid_settings_fail_validation_or_report_the_services_error() {
     let (up, services) = (Up::start(&Options::new()), Services::start());
     let cli = up.cli();
     let add = |flags: &str| {

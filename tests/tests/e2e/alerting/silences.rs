@@ -60,7 +60,7 @@ fn a_restart_keeps_the_regions_and_does_not_recreate_an_ended_window() {
 }
 
 #[test]
-fn what_breaks_in_its_maintenance_is_told_at_its_end_if_it_is_still_down() {
+fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
     let scene = Scene::with_email();
     let [stays, mends, earlier] = ["stays", "mends", "earlier"].map(|name| {
         let target = Target::start();
@@ -153,7 +153,7 @@ fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
 }
 
 #[test]
-fn a_silence_ends_by_itself() {
+fn a_silence_expires() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);
     ward.cli.ok(&words("silence add --monitor job --for 8s"));
@@ -168,7 +168,7 @@ fn a_silence_ends_by_itself() {
 }
 
 #[test]
-fn a_warning_waits_too_and_is_told_only_while_it_is_true() {
+fn a_held_warning_is_sent_only_if_it_still_applies() {
     let (scene, slow) = (Scene::with_email(), Target::start());
     slow.behave(Behaviour {
         after: std::time::Duration::from_millis(100),
@@ -252,7 +252,7 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
 
 /// Killed before, in and after the commits that end the silence and release the message.
 #[test]
-fn no_kill_loses_a_held_message_or_sends_it_under_two_keys() {
+fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
     let points = [
         "history-before-commit",
         "history-after-commit",

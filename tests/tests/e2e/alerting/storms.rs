@@ -22,7 +22,7 @@ fn counted(titles: &[String]) -> usize {
 }
 
 #[test]
-fn two_hundred_outages_are_at_most_eight_messages_that_count_all() {
+fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
     let scene = Scene::with_email();
     let (slack, site) = (Slack::start(), Target::start());
     scene

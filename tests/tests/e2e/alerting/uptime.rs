@@ -66,7 +66,7 @@ fn seconds(value: &Value) -> Duration {
 }
 
 #[test]
-fn uptime_is_the_outage_that_a_site_logged_and_a_restart_leaves_a_gap() {
+fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     let site = Site::start();
     let mut up = Up::start(&Options::new());
     let cli = up.cli();

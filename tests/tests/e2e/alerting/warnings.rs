@@ -71,7 +71,7 @@ fn a_slow_site_warns_once_and_clears_once() {
 }
 
 #[test]
-fn a_certificate_that_ends_soon_warns_once_also_over_a_restart() {
+fn an_expiring_certificate_warns_once_across_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new();
     let trusted = folder.path().join("ca.pem");

@@ -60,7 +60,7 @@ impl Receiving {
 }
 
 #[test]
-fn a_receiver_in_python_gets_what_vigilmon_sends_also_while_its_secret_is_replaced() {
+fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
     let scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -105,7 +105,7 @@ fn a_receiver_in_python_gets_what_vigilmon_sends_also_while_its_secret_is_replac
 }
 
 #[test]
-fn receivers_take_what_is_signed_once_and_refuse_a_changed_byte_an_old_one_and_a_strangers() {
+fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests() {
     let (_scene, _target, opened) = an_opened_incident();
     let reader = Reader::new();
     let both = format!("{OTHER_SECRET} {SECRET}");
@@ -170,7 +170,7 @@ fn a_signature_is_verified_in_a_shell() {
 }
 
 #[test]
-fn messages_have_the_shape_that_the_page_shows() {
+fn payloads_have_the_documented_shape() {
     let (scene, target, opened) = an_opened_incident();
     scene
         .cli

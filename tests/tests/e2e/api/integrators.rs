@@ -24,7 +24,7 @@ fn reader_with_client() -> Reader {
 }
 
 #[test]
-fn a_generated_client_in_python_does_what_its_page_says() {
+fn the_generated_python_client_works_as_documented() {
     let up = Up::start(&Options::new());
     let target = Target::start();
     target.behave(Behaviour::body(WELL));
@@ -64,7 +64,7 @@ fn driver() -> String {
 }
 
 #[test]
-fn events_reach_a_client_in_python_once_and_in_order_over_a_crash_of_the_coordinator() {
+fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let mut scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -106,7 +106,7 @@ fn events_reach_a_client_in_python_once_and_in_order_over_a_crash_of_the_coordin
 }
 
 #[test]
-fn what_is_installed_for_a_client_is_what_the_tests_have() {
+fn the_documented_client_packages_match_the_tested_ones() {
     let installed = std::fs::read_to_string(programs::tests().join("requirements.txt")).unwrap();
     let line = blocks(PAGE, "console").concat();
     let line = line
@@ -122,7 +122,7 @@ fn what_is_installed_for_a_client_is_what_the_tests_have() {
 }
 
 #[test]
-fn a_client_that_knows_nothing_learns_the_api_by_reflection() {
+fn a_client_discovers_the_api_by_reflection() {
     let up = Up::start(&Options::new());
     let target = Target::start();
     let reader = Reader::new();

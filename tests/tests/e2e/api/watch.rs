@@ -24,7 +24,7 @@ fn of(events: &[Value], monitor: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_watcher_is_told_every_transition_once_though_the_coordinator_is_killed_in_between() {
+fn a_watcher_receives_every_transition_once_across_a_crash() {
     let mut scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -79,7 +79,7 @@ fn a_watcher_is_told_every_transition_once_though_the_coordinator_is_killed_in_b
 }
 
 #[test]
-fn a_cursor_of_another_coordinator_is_refused_with_the_oldest_good_one() {
+fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
     let scene = Scene::start();
     for wrong in ["00000000-1-1", "yesterday"] {
         let refused = scene.cli.run(&["watch", "--since-cursor", wrong]);

@@ -10,7 +10,7 @@ use vigilmon_tests::ports;
 use crate::scene::Scene;
 
 #[test]
-fn a_server_that_knows_its_clients_is_watched_from_flags_and_from_files() {
+fn an_mtls_server_is_checked_from_flags_and_files() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new();
     fs::write(folder.path().join("ca.pem"), authority.pem()).unwrap();

@@ -44,7 +44,7 @@ fn check(cli: &Cli, flags: &[&str]) -> String {
 }
 
 #[test]
-fn a_question_is_answered_as_demanded_or_the_reason_says_how_not() {
+fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
     let long: Vec<String> = (0..LONG)
         .map(|n| format!("txt-record=long.example.com,{n}{}", "x".repeat(200)))
         .collect();
@@ -191,7 +191,7 @@ fn a_question_is_answered_as_demanded_or_the_reason_says_how_not() {
 }
 
 #[test]
-fn a_file_watches_a_record_until_it_changes() {
+fn a_monitor_from_a_file_detects_a_changed_record() {
     let mut server = Dnsmasq::start(&RECORDS);
     let up = up();
     let cli = up.cli();
@@ -241,7 +241,7 @@ fn a_file_watches_a_record_until_it_changes() {
 }
 
 #[test]
-fn bad_questions_are_refused_all_at_once_with_field_and_remedy() {
+fn invalid_dns_settings_are_reported_together_with_field_and_fix() {
     let up = up();
     let bad = [
         "monitor",

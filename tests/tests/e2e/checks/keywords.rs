@@ -61,7 +61,7 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
 }
 
 #[test]
-fn a_keyword_that_misses_by_white_space_is_explained_and_the_json_assertion_is_suggested() {
+fn a_whitespace_mismatch_is_explained_and_a_json_assertion_is_suggested() {
     let databases = Databases::start();
     let scene = Scene::with_email();
     let litestar = Application::litestar(&databases);
@@ -106,7 +106,7 @@ fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
 }
 
 #[test]
-fn the_message_about_a_keyword_that_misses_by_white_space_says_so() {
+fn the_notification_explains_a_whitespace_mismatch() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
     let scene = Scene::with_email();

@@ -63,7 +63,7 @@ fn wait_until_refused(scene: &Scene, name: &str) {
 }
 
 #[test]
-fn databases_are_watched_by_their_ports_from_flags_and_from_files() {
+fn database_ports_are_checked_from_flags_and_files() {
     let mut databases = Databases::start();
     let scene = Scene::start();
     // As applications have them, with more than the address.
@@ -106,7 +106,7 @@ fn databases_are_watched_by_their_ports_from_flags_and_from_files() {
 }
 
 #[test]
-fn certificates_are_watched_at_servers_of_any_protocol() {
+fn certificates_are_checked_on_servers_of_any_protocol() {
     let folder = TempDir::new().unwrap();
     let sub = |name: &str| {
         let path = folder.path().join(name);
@@ -164,7 +164,7 @@ fn certificates_are_watched_at_servers_of_any_protocol() {
 }
 
 #[test]
-fn grpc_servers_are_up_while_they_say_that_they_serve() {
+fn grpc_servers_are_up_while_they_report_serving() {
     let folder = TempDir::new().unwrap();
     let authority = Authority::new();
     let identity = authority.issue(folder.path(), |_| {});
@@ -204,7 +204,7 @@ fn grpc_servers_are_up_while_they_say_that_they_serve() {
 }
 
 #[test]
-fn a_server_that_says_nothing_is_too_late_for_every_kind() {
+fn an_unresponsive_server_times_out_for_every_check_type() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
     let scene = Scene::start();
@@ -221,7 +221,7 @@ fn a_server_that_says_nothing_is_too_late_for_every_kind() {
 }
 
 #[test]
-fn flags_of_another_kind_are_refused_together_with_all_that_is_wrong() {
+fn flags_of_another_check_type_are_reported_with_all_other_errors() {
     let scene = Scene::start();
     let refused = |line: &[&str]| {
         let done = scene.cli.run(line);

@@ -112,7 +112,7 @@ impl Operations {
 }
 
 #[test]
-fn one_file_watches_both_applications_and_one_route_tells_mail_slack_and_later_the_one_on_call() {
+fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() {
     let mut operations = Operations::start();
     let planned = operations.apply();
     for line in [

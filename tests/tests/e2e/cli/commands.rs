@@ -83,7 +83,7 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
 }
 
 #[test]
-fn a_check_by_hand_prints_what_each_region_saw_and_exits_by_it() {
+fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -108,7 +108,7 @@ fn a_check_by_hand_prints_what_each_region_saw_and_exits_by_it() {
 }
 
 #[test]
-fn one_backend_is_watched_by_its_address_for_the_name_of_the_url() {
+fn connect_to_checks_one_backend_with_the_urls_hostname() {
     let scene = Scene::with_email();
     let (good, bad) = (Target::start(), Target::start());
     // No name server knows the site; nobody is asked for it.
@@ -132,7 +132,7 @@ fn one_backend_is_watched_by_its_address_for_the_name_of_the_url() {
 }
 
 #[test]
-fn a_check_by_hand_is_judged_by_the_quorum_of_its_monitor_or_the_one_given() {
+fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
     let scene = Scene::start();
     let target = Target::start();
     target.behave_in("us-east", Behaviour::status(503));
@@ -151,7 +151,7 @@ fn a_check_by_hand_is_judged_by_the_quorum_of_its_monitor_or_the_one_given() {
 }
 
 #[test]
-fn an_incident_is_acknowledged_and_refuses_to_be_closed_while_its_monitor_is_down() {
+fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -192,7 +192,7 @@ fn an_incident_is_acknowledged_and_refuses_to_be_closed_while_its_monitor_is_dow
 }
 
 #[test]
-fn tables_keep_to_eighty_columns_and_routes_say_who_is_told() {
+fn tables_fit_eighty_columns_and_routes_list_their_channels() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("a-monitor-with-quite-a-long-name", &target.url(), &[]);

@@ -60,7 +60,7 @@ fn fits_the_schema(schema: &Path, document: &Path) {
 }
 
 #[test]
-fn the_examples_of_the_documentation_are_applied_and_change_nothing_twice() {
+fn the_documented_examples_apply_idempotently() {
     // Without agents: the hosts that the examples name are not ours to check.
     let up = Up::start(&Options::coordinator().env("VIGILMON_REGIONS", &up::REGIONS.join(",")));
     let cli = up.cli();
@@ -104,7 +104,7 @@ fn the_examples_of_the_documentation_are_applied_and_change_nothing_twice() {
 }
 
 #[test]
-fn everything_wrong_in_all_files_is_said_at_once_and_nothing_changes() {
+fn errors_in_all_files_are_reported_together_and_nothing_changes() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     write(
@@ -159,7 +159,7 @@ monitors:
 }
 
 #[test]
-fn files_beyond_bounds_are_refused_with_their_place() {
+fn files_over_the_limits_are_rejected_with_the_location() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let mut bomb = "x-a: &a [1,1,1,1,1,1,1,1,1]\n".to_owned();
@@ -194,7 +194,7 @@ fn files_beyond_bounds_are_refused_with_their_place() {
 }
 
 #[test]
-fn files_that_name_nothing_remove_nothing() {
+fn files_without_resources_remove_nothing() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     write(&up, "all.yaml", &monitors("a", 2, "web"));
@@ -266,7 +266,7 @@ fn an_export_that_fails_leaves_the_file_as_it_was() {
 }
 
 #[test]
-fn an_export_replaces_a_file_only_when_told_to() {
+fn an_export_overwrites_a_file_only_on_request() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let by_hand = "# ours\nmonitors: [{name: a, http: {url: 'http://127.0.0.1:9/'}}]\n";
@@ -293,7 +293,7 @@ fn an_export_replaces_a_file_only_when_told_to() {
 }
 
 #[test]
-fn labels_and_shown_names_are_no_change_however_their_accents_were_typed() {
+fn unicode_normalization_of_labels_and_display_names_is_not_a_change() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let file = |accent: &str| {
@@ -319,7 +319,7 @@ fn labels_and_shown_names_are_no_change_however_their_accents_were_typed() {
 }
 
 #[test]
-fn files_are_read_as_windows_and_templates_save_them() {
+fn files_from_windows_editors_and_templates_are_accepted() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let text = "monitors:\r\n- {name: a, http: {url: 'http://127.0.0.1:9/', insecure: True, contains: Störung},\r\n   failures: \"2\", every: 30 s, severity: Critical}\r\n";
@@ -427,7 +427,7 @@ fn heartbeats_of_a_file_get_urls_that_no_file_shows() {
 }
 
 #[test]
-fn standard_input_is_read_and_a_value_of_the_environment_is_only_text() {
+fn standard_input_is_read_and_environment_values_are_not_parsed() {
     let up = Up::start(&Options::new());
     let cli = up.cli().env(
         "EVIL",
@@ -451,7 +451,7 @@ fn standard_input_is_read_and_a_value_of_the_environment_is_only_text() {
 }
 
 #[test]
-fn applies_at_the_same_time_do_not_interleave() {
+fn concurrent_applies_do_not_interleave() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     for team in ["red", "blue"] {
@@ -483,7 +483,7 @@ fn applies_at_the_same_time_do_not_interleave() {
 }
 
 #[test]
-fn up_applies_files_at_its_start_or_ends_with_what_is_wrong() {
+fn up_applies_files_at_startup_or_exits_with_their_errors() {
     let folder = tempfile::tempdir().unwrap();
     let good = monitors("m", 2, "web") + "heartbeats: [{name: nightly, every: 25h}]\n";
     fs::write(folder.path().join("good.yaml"), good).unwrap();
@@ -516,7 +516,7 @@ fn up_applies_files_at_its_start_or_ends_with_what_is_wrong() {
 }
 
 #[test]
-fn a_crash_within_apply_leaves_all_of_it_or_nothing() {
+fn apply_is_atomic_across_a_crash() {
     for point in ["state-before-commit", "state-after-commit"] {
         let folder = tempfile::tempdir().unwrap();
         let armed = folder.path().join("armed");

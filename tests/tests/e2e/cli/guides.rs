@@ -23,7 +23,7 @@ const RECEIVER: &str = "http://127.0.0.1:9000";
 const DEPENDENT: [&str; 2] = ["app", "app-report"];
 
 #[test]
-fn the_page_on_flask_does_what_it_says() {
+fn the_tutorial_works_with_flask() {
     let source = fs::read_to_string(programs::tests().join("apps/flask/health.py")).unwrap();
     for excerpt in blocks(PAGE, "python") {
         assert!(source.contains(&excerpt), "health.py lacks {excerpt}");
@@ -32,7 +32,7 @@ fn the_page_on_flask_does_what_it_says() {
 }
 
 #[test]
-fn the_page_on_litestar_does_what_it_says() {
+fn the_tutorial_works_with_litestar() {
     follow("litestar", "uvicorn", Application::litestar);
 }
 

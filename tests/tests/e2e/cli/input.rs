@@ -154,7 +154,7 @@ const OTHERS: &[Refused] = &[
 ];
 
 #[test]
-fn what_is_malformed_is_refused_with_field_value_and_remedy_and_changes_nothing() {
+fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
     let mut wrong = Vec::new();
@@ -195,7 +195,7 @@ fn what_is_malformed_is_refused_with_field_value_and_remedy_and_changes_nothing(
 }
 
 #[test]
-fn what_an_editor_adds_to_a_secret_in_a_file_is_no_part_of_it() {
+fn editor_artifacts_are_stripped_from_a_secret_file() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let path = up.folder().join("url");
@@ -219,7 +219,7 @@ fn what_an_editor_adds_to_a_secret_in_a_file_is_no_part_of_it() {
 }
 
 #[test]
-fn a_flag_pasted_from_a_page_is_refused_with_its_character() {
+fn a_pasted_flag_is_rejected_with_its_invalid_character() {
     let up = Up::start(&Options::new());
     let refused = up.cli().run(&["monitor", "add", "x", "–http", URL]);
     assert_eq!(refused.code, 2, "{refused:#?}");
@@ -227,7 +227,7 @@ fn a_flag_pasted_from_a_page_is_refused_with_its_character() {
 }
 
 #[test]
-fn a_name_is_given_once() {
+fn a_duplicate_name_is_rejected() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     cli.ok(&["monitor", "add", "site", "--http", URL]);
@@ -238,7 +238,7 @@ fn a_name_is_given_once() {
 }
 
 #[test]
-fn without_a_context_the_error_names_where_one_was_looked_for() {
+fn a_missing_context_error_lists_the_searched_locations() {
     let folder = tempfile::tempdir().unwrap();
     let done = vigilmon_tests::cli::run_without_context(folder.path(), &["monitor", "list"]);
     assert_ne!(done.code, 0);
@@ -253,7 +253,7 @@ fn without_a_context_the_error_names_where_one_was_looked_for() {
 }
 
 #[test]
-fn a_coordinator_that_is_away_is_told_apart_from_a_refusal() {
+fn an_unavailable_coordinator_is_distinguished_from_a_rejection() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
     up.stop();
@@ -263,7 +263,7 @@ fn a_coordinator_that_is_away_is_told_apart_from_a_refusal() {
 }
 
 #[test]
-fn a_token_of_somebody_else_is_not_allowed() {
+fn an_unknown_token_is_rejected() {
     let up = Up::start(&Options::new());
     let done = up
         .cli()

@@ -15,7 +15,7 @@ use crate::scene::{HOOK, MAIL, Scene};
 const TYPED_APART: &str = "Sto\u{308}rung";
 
 #[test]
-fn names_in_any_script_are_kept_in_messages_files_pages_and_tables() {
+fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     let scene = Scene::with_email();
     let target = Target::start();
     let hook = scene.receiver.url(HOOK);
@@ -114,7 +114,7 @@ fn a_ping_finds_its_slug_however_the_url_is_written() {
 }
 
 #[test]
-fn what_cannot_be_a_name_is_refused_with_the_character_and_the_remedy() {
+fn an_invalid_name_is_rejected_with_the_character_and_the_fix() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     for (name, said) in [

@@ -92,7 +92,7 @@ fn first_command() -> String {
 }
 
 #[test]
-fn the_demonstration_breaks_and_mends_from_a_second_terminal() {
+fn the_demo_is_broken_and_fixed_from_a_second_terminal() {
     let mut newcomer = Newcomer::new();
     let [up, commands] = section("Try the demo", "sh").try_into().unwrap();
     assert_eq!(up, first_command());
@@ -128,7 +128,7 @@ fn the_demonstration_breaks_and_mends_from_a_second_terminal() {
 }
 
 #[test]
-fn a_job_is_watched_by_the_url_that_one_command_prints() {
+fn one_command_prints_a_working_ping_url() {
     let mut newcomer = Newcomer::new();
     newcomer.start("vigilmon up");
     newcomer.wait_until_ready();
@@ -145,7 +145,7 @@ fn a_job_is_watched_by_the_url_that_one_command_prints() {
 }
 
 #[test]
-fn ones_own_site_takes_three_commands() {
+fn monitoring_a_site_takes_three_commands() {
     let mut newcomer = Newcomer::new();
     let [up, add, more] = section("Monitor a website", "sh").try_into().unwrap();
     newcomer.start(&up);
@@ -171,7 +171,7 @@ fn ones_own_site_takes_three_commands() {
 }
 
 #[test]
-fn the_example_file_is_applied_and_then_nothing_changes() {
+fn the_example_file_applies_idempotently() {
     let mut newcomer = Newcomer::new();
     newcomer.start("vigilmon up");
     newcomer.wait_until_ready();
@@ -185,7 +185,7 @@ fn the_example_file_is_applied_and_then_nothing_changes() {
 }
 
 #[test]
-fn regions_on_machines_of_their_own_do_the_main_job() {
+fn regions_on_separate_machines_detect_an_outage() {
     let mut newcomer = Newcomer::new();
     let [coordinator, tokens, agent] = section("Run agents in several regions", "sh")
         .try_into()

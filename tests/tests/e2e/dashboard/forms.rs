@@ -11,7 +11,7 @@ use crate::visit::{Visit, value};
 const SECRET: &str = "hunter2";
 
 #[test]
-fn all_of_a_monitor_is_kept_by_its_form_and_no_page_shows_its_secrets() {
+fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     let up = Up::start(&Options::new());
     let editor = Visit::begin(&up, "editor");
     // Three bytes each in a form, and nearly as long as a specification may be.
@@ -121,7 +121,7 @@ fn all_of_a_monitor_is_kept_by_its_form_and_no_page_shows_its_secrets() {
 }
 
 #[test]
-fn a_refused_monitor_says_all_that_is_wrong_and_a_late_one_what_it_would_change() {
+fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict() {
     let up = Up::start(&Options::new());
     let editor = Visit::begin(&up, "editor");
     let new = "/new/monitor/keyword";
@@ -170,7 +170,7 @@ fn a_refused_monitor_says_all_that_is_wrong_and_a_late_one_what_it_would_change(
 }
 
 #[test]
-fn a_monitor_is_tried_with_the_secrets_of_the_one_it_is_like_and_nothing_is_saved() {
+fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
     let up = Up::start(&Options::new());
     let target = Target::start();
     target.behave(Behaviour::body("{\"status\":\"ok\"}"));
@@ -202,7 +202,7 @@ fn a_monitor_is_tried_with_the_secrets_of_the_one_it_is_like_and_nothing_is_save
 }
 
 #[test]
-fn a_channel_shows_its_made_secret_once_and_is_not_removed_while_a_route_names_it() {
+fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed() {
     let up = Up::start(&Options::new());
     let receiver = Receiver::start();
     let editor = Visit::begin(&up, "editor");

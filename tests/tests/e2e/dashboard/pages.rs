@@ -14,7 +14,7 @@ const MONITORS: [&str; 2] = ["demo-api", "demo-shop"];
 const DEED: (&str, &str) = ("x-vigilmon-demo", "1");
 
 #[test]
-fn the_demonstration_breaks_and_mends_before_your_eyes() {
+fn the_demo_page_shows_an_outage_and_its_recovery() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let page = get(&up.url("/demo")).unwrap();
     assert_eq!(page.status, 200);
@@ -59,7 +59,7 @@ fn the_demonstration_breaks_and_mends_before_your_eyes() {
 }
 
 #[test]
-fn the_demonstrations_job_goes_on_while_its_site_is_broken_for_one_region() {
+fn the_demo_job_keeps_pinging_while_the_site_is_broken_for_one_region() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let job = || state(&up)["heartbeats"][0].clone();
     wait::until_true("the job has pinged", SOON, || job()["status"] == "up");
@@ -79,7 +79,7 @@ fn the_demonstrations_job_goes_on_while_its_site_is_broken_for_one_region() {
 }
 
 #[test]
-fn an_open_page_hears_of_changes_over_http_2_too() {
+fn live_updates_work_over_http_2() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     let link = cli.ok(&["sign-in"]);
@@ -142,7 +142,7 @@ fn of_monitors(up: &Up, begins: &str) -> usize {
 }
 
 #[test]
-fn the_port_answers_to_its_own_names_only() {
+fn unknown_host_names_are_rejected() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let asked_as = |host: &str| ask(Method::GET, &up.url("/demo/state"), &[("host", host)]);
     let address = up.url("").trim_start_matches("http://").to_owned();
@@ -152,7 +152,7 @@ fn the_port_answers_to_its_own_names_only() {
 }
 
 #[test]
-fn who_fails_to_sign_in_too_often_has_to_wait_and_a_good_token_is_let_in_all_the_same() {
+fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
     let up = Up::start(&Options::new());
     let post_form = |path: &str, form: &str| {
         let mut headers = HeaderMap::new();
@@ -186,7 +186,7 @@ fn who_fails_to_sign_in_too_often_has_to_wait_and_a_good_token_is_let_in_all_the
 }
 
 #[test]
-fn a_stop_is_orderly_and_its_state_is_there_at_the_next_start() {
+fn a_graceful_shutdown_preserves_the_state() {
     let mut up = Up::start(&Options::new());
     let context = std::fs::read_to_string(up.data().join("context.toml")).unwrap();
     assert_eq!(get(&up.url("/health/live")).unwrap().status, 200);

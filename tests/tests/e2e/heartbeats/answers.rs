@@ -21,7 +21,7 @@ fn named(refused: &Done, code: i32) -> Vec<&str> {
 }
 
 #[test]
-fn all_that_is_wrong_with_flags_is_said_at_once_whoever_finds_it() {
+fn client_and_server_flag_errors_are_reported_together() {
     let ward = Ward::start();
     let wrong = [
         "--grace",
@@ -85,7 +85,7 @@ fn all_that_is_wrong_with_flags_is_said_at_once_whoever_finds_it() {
 }
 
 #[test]
-fn a_list_of_incidents_says_what_happened_to_what_in_80_columns() {
+fn the_incident_list_shows_subject_and_reason_in_80_columns() {
     let ward = Ward::start();
     let missed = ward.add("reports_of_the_day", &["--every", "1s"]);
     let failed = ward.add("nightly_cleanup", &["--every", "1h"]);
@@ -115,7 +115,7 @@ fn a_list_of_incidents_says_what_happened_to_what_in_80_columns() {
 }
 
 #[test]
-fn the_list_says_how_soon_a_ping_is_due_and_which_are_overdue() {
+fn the_list_shows_due_times_and_overdue_pings() {
     let ward = Ward::start();
     let quick = ward.add("quick", &["--every", "10s"]);
     let missed = ward.add("missed", &["--every", "1s"]);
@@ -145,7 +145,7 @@ fn the_list_says_how_soon_a_ping_is_due_and_which_are_overdue() {
 }
 
 #[test]
-fn a_wrong_word_is_wrong_usage_and_the_right_one_is_said() {
+fn an_invalid_argument_is_a_usage_error_with_a_hint() {
     let ward = Ward::start();
     ward.add("job", &["--every", "1h"]);
     let show = ["heartbeat", "show", "job"];

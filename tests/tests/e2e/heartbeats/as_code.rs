@@ -19,7 +19,7 @@ heartbeats:
 ";
 
 #[test]
-fn what_is_exported_is_what_was_applied_and_keeps_the_urls_of_the_jobs() {
+fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
     let ward = Ward::start();
     let file = ward.up.folder().join("heartbeats.yaml");
     fs::write(&file, FILE).unwrap();

@@ -27,7 +27,7 @@ const KILLS: usize = 4;
 const KEPT: usize = 100;
 
 #[test]
-fn every_answered_ping_is_there_after_each_kill_under_load_and_none_is_alarmed() {
+fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
     let mut ward = Ward::start();
     let name = |job: usize| format!("job-{job:02}");
     let every = format!("{}s", EVERY.as_secs());
@@ -103,7 +103,7 @@ macro_rules! pinged_at {
     ($($name:ident: $point:literal $is_stored:literal,)*) => {$(
         #[test]
         fn $name() {
-            what_was_answered_is_there_although_killed_at($point, $is_stored);
+            acknowledged_pings_survive_a_crash_at($point, $is_stored);
         }
     )*};
 }
@@ -114,7 +114,7 @@ pinged_at! {
     killed_before_pings_are_judged: "after-pings" true,
 }
 
-fn what_was_answered_is_there_although_killed_at(point: &str, is_stored: bool) {
+fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
     let mut ward = Ward::start_with(|options, folder| {
         let armed = folder.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
@@ -139,7 +139,7 @@ macro_rules! missed_at {
     ($($name:ident: $point:literal,)*) => {$(
         #[test]
         fn $name() {
-            a_miss_is_told_once_although_killed_at($point);
+            a_miss_is_notified_once_despite_a_crash_at($point);
         }
     )*};
 }
@@ -150,7 +150,7 @@ missed_at! {
     killed_when_a_miss_was_told: "after-send",
 }
 
-fn a_miss_is_told_once_although_killed_at(point: &str) {
+fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
     // Longer than the ping and the look behind it, since what commits the ping may not be hit.
     let every = Duration::from_secs(5);
     let mut ward = Ward::start_with(|options, folder| {

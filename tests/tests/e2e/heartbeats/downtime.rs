@@ -17,7 +17,7 @@ const SHORT: Duration = Duration::from_secs(30);
 const MARK: Duration = Duration::from_secs(5);
 
 #[test]
-fn a_ping_that_was_due_in_a_long_downtime_is_listed_not_alarmed_and_the_next_one_counts() {
+fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_required() {
     let mut ward = Ward::start();
     let every = Duration::from_secs(6);
     let silent = ward.add("silent", &["--every", "1s"]);
@@ -86,7 +86,7 @@ fn a_ping_that_was_due_in_a_long_downtime_is_listed_not_alarmed_and_the_next_one
 }
 
 #[test]
-fn a_restore_does_not_tell_again_of_a_downtime_that_was_over_before_the_backup() {
+fn a_restore_does_not_report_downtime_from_before_the_backup_again() {
     let mut ward = Ward::start();
     let url = ward.add("reports", &["--every", "10s"]);
     ping(&url);
@@ -140,7 +140,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length() {
 }
 
 #[test]
-fn while_its_process_stands_still_nothing_is_missed() {
+fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
     let mut ward = Ward::start();
     let every = Duration::from_secs(5);
     let url = ward.add("job", &["--every", "5s"]);
@@ -166,7 +166,7 @@ fn while_its_process_stands_still_nothing_is_missed() {
 }
 
 #[test]
-fn a_ping_that_waits_while_the_process_stands_still_for_a_moment_is_no_miss() {
+fn a_ping_that_is_queued_during_a_brief_freeze_is_not_missed() {
     let mut ward = Ward::start();
     let every = Duration::from_secs(2);
     let url = ward.add("job", &["--every", "2s"]);

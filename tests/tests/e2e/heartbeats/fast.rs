@@ -21,7 +21,7 @@ const ENOUGH: usize = 5000;
 const ROWS_A_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
 
 #[test]
-fn pings_beyond_a_hundred_a_second_share_rows_and_all_are_there_after_a_kill() {
+fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     let mut ward = Ward::start();
     let url = ward.add("busy", &["--every", "1h", "--max-run", "30m"]);
     let says = ["", "/start", "/0", "/log"];

@@ -33,7 +33,7 @@ fn value<'a>(page: &'a Answer, field: &str) -> &'a str {
 }
 
 #[test]
-fn all_of_a_heartbeat_is_edited_without_scripts_and_the_audit_log_says_by_whom() {
+fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     let ward = Ward::start();
     ward.add("job", &["--every", "25h"]);
     let page = ward.show("job")["id"].as_str().unwrap().to_owned();
@@ -117,7 +117,7 @@ fn all_of_a_heartbeat_is_edited_without_scripts_and_the_audit_log_says_by_whom()
 }
 
 #[test]
-fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
+fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     let ward = Ward::start();
     ward.add("job", &["--every", "25h"]);
     ward.add("other", &["--every", "1h"]);
@@ -162,7 +162,7 @@ fn a_refused_edit_keeps_what_was_typed_and_says_all_that_is_wrong() {
 }
 
 #[test]
-fn who_edits_what_somebody_else_saved_meanwhile_is_told_what_that_would_change() {
+fn a_conflicting_edit_shows_what_it_would_overwrite() {
     let ward = Ward::start();
     ward.add("job", &["--every", "25h"]);
     let editor = Visit::begin(&ward.up, "editor");

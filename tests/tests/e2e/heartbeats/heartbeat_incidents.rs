@@ -20,7 +20,7 @@ fn status(scene: &Scene, name: &str) -> Value {
 }
 
 #[test]
-fn a_failure_is_told_at_once_and_once_and_the_next_success_ends_it() {
+fn a_failure_notifies_once_immediately_and_the_next_success_resolves_it() {
     let scene = Scene::with_email();
     let url = add(
         &scene,
@@ -56,7 +56,7 @@ fn a_failure_is_told_at_once_and_once_and_the_next_success_ends_it() {
 }
 
 #[test]
-fn a_run_that_takes_too_long_is_told_while_it_runs_and_its_late_end_ends_it() {
+fn an_overrun_notifies_while_running_and_resolves_on_completion() {
     let scene = Scene::with_email();
     let limit = Duration::from_secs(2);
     let url = add(&scene, "export", &["--every", "1h", "--max-run", "2s"]);
@@ -82,7 +82,7 @@ fn a_run_that_takes_too_long_is_told_while_it_runs_and_its_late_end_ends_it() {
 }
 
 #[test]
-fn a_job_that_dies_in_every_run_is_missed_and_what_is_missing_is_told() {
+fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     let scene = Scene::with_email();
     let url = add(&scene, "rotate", &["--every", "4s"]);
     ping(&url);
@@ -114,7 +114,7 @@ fn a_job_that_dies_in_every_run_is_missed_and_what_is_missing_is_told() {
 }
 
 #[test]
-fn an_incident_of_a_heartbeat_is_taken_explained_and_closed_by_hand() {
+fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
     let mut scene = Scene::with_email();
     let url = add(&scene, "backup", &["--every", "1s"]);
     ping(&url);
@@ -153,7 +153,7 @@ fn an_incident_of_a_heartbeat_is_taken_explained_and_closed_by_hand() {
 }
 
 #[test]
-fn routes_tell_of_heartbeats_as_of_monitors_and_both_have_one_name_space() {
+fn heartbeats_and_monitors_share_routes_and_one_namespace() {
     let scene = Scene::with_email();
     let target = Target::start();
     let route = ["route", "add", "jobs", "--label", "team=jobs", "--to", MAIL];

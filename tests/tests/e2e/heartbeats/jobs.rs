@@ -144,7 +144,7 @@ impl Night {
     }
 }
 
-fn it_is_told_when_it_fails_and_when_it_hangs(night: &Night) {
+fn assert_alerts_on_failure_and_hang(night: &Night) {
     assert_eq!(night.scene.messages(), 0, "all is well so far");
     night.goes_silent(Manner::Fails, 1);
     assert!(night.application.log().contains("RuntimeError"));
@@ -158,17 +158,17 @@ fn it_is_told_when_it_fails_and_when_it_hangs(night: &Night) {
 }
 
 #[test]
-fn a_job_of_the_litestar_application_that_raises_or_hangs_does_not_ping_so_an_alert_follows() {
+fn a_litestar_job_that_raises_or_hangs_causes_an_alert() {
     let night = Night::start(
         "nightly_cleanup",
         "/api/heartbeat/",
         Application::litestar_with_a_job,
     );
-    it_is_told_when_it_fails_and_when_it_hangs(&night);
+    assert_alerts_on_failure_and_hang(&night);
 }
 
 #[test]
-fn a_job_of_the_flask_application_that_raises_or_hangs_does_not_ping_so_an_alert_follows() {
+fn a_flask_job_that_raises_or_hangs_causes_an_alert() {
     let night = Night::start("sync_inventory", "/ping/", Application::flask_with_a_job);
-    it_is_told_when_it_fails_and_when_it_hangs(&night);
+    assert_alerts_on_failure_and_hang(&night);
 }

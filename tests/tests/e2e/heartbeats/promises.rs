@@ -14,7 +14,7 @@ use crate::scene::{ALERT_WITHIN, SOON, Scene};
 const CLIENT_WAITS: Duration = Duration::from_secs(5);
 
 #[test]
-fn a_heartbeat_is_missed_after_one_interval_none_is_told_before_and_one_after() {
+fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
     let ward = Ward::start();
     let every = Duration::from_secs(6);
     let url = ward.add("sync_inventory", &["--every", "6s"]);
@@ -42,7 +42,7 @@ fn a_heartbeat_is_missed_after_one_interval_none_is_told_before_and_one_after() 
 }
 
 #[test]
-fn every_is_the_whole_allowance_unless_a_grace_is_given_so_25h_tolerates_a_daily_job() {
+fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
     let ward = Ward::start();
     for (name, flags, due, deadline) in [
         ("daily", &["--every", "25h"][..], 25 * 3600, 25 * 3600),
@@ -65,7 +65,7 @@ fn every_is_the_whole_allowance_unless_a_grace_is_given_so_25h_tolerates_a_daily
 }
 
 #[test]
-fn a_missed_message_shows_the_interval_and_the_age_of_the_last_ping() {
+fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
     let scene = Scene::with_email();
     let cli = &scene.cli;
     let url = cli.ok(&["heartbeat", "add", "nightly_cleanup", "--every", "3s"]);
@@ -139,7 +139,7 @@ fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
 }
 
 #[test]
-fn pings_are_answered_under_load_long_before_clients_give_up() {
+fn ping_latency_under_load_stays_far_below_client_timeouts() {
     let ward = Ward::start();
     let url = ward.add("busy", &["--every", "1h"]);
     let crowd = Crowd::start(&vec![url; 64], Duration::ZERO);

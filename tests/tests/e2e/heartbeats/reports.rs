@@ -20,7 +20,7 @@ fn curl(arguments: &[&str]) -> String {
 }
 
 #[test]
-fn jobs_of_other_monitors_say_here_what_they_say_there() {
+fn pings_written_for_other_tools_keep_their_meaning() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);
     let json = "Content-Type: application/json";
@@ -66,7 +66,7 @@ fn jobs_of_other_monitors_say_here_what_they_say_there() {
 }
 
 #[test]
-fn a_failure_alarms_and_its_message_is_shown() {
+fn a_failure_ping_alerts_and_its_message_is_shown() {
     let ward = Ward::start();
     let url = ward.add("disk check", &["--every", "1h"]);
     curl(&[&format!("{url}?status=down&msg=disk%20full&ping=")]);
@@ -93,7 +93,7 @@ fn a_failure_alarms_and_its_message_is_shown() {
 }
 
 #[test]
-fn a_url_that_was_put_together_or_pasted_badly_loses_no_ping() {
+fn a_badly_joined_or_pasted_url_loses_no_ping() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);
     let (base, token) = url.split_once("/ping/").unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use super::Ward;
 
 #[test]
-fn a_pasted_line_is_answered_with_the_flags_or_keys_that_say_the_same() {
+fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
     let ward = Ward::start();
     let file = ward.up.folder().join("heartbeats.yaml");
     for (line, why, flags, keys) in [
@@ -57,7 +57,7 @@ fn a_pasted_line_is_answered_with_the_flags_or_keys_that_say_the_same() {
 }
 
 #[test]
-fn the_next_three_times_are_said_before_the_first_ping() {
+fn the_next_three_run_times_are_shown_before_the_first_ping() {
     let ward = Ward::start();
     let add = ["heartbeat", "add", "job", "--cron", "0 2 * * *"];
     let added = ward

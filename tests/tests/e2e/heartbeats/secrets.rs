@@ -17,7 +17,7 @@ use crate::scene::{ADDRESS, HOOK, MAIL, SOON};
 const MISSED: &str = "MISSED: job heartbeat";
 
 #[test]
-fn the_token_of_a_ping_is_in_no_log_no_message_no_export_and_on_no_page_of_a_viewer() {
+fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     let people = People::start();
     let mut ward = Ward::start_with(|options, _| {
         let options = options.args(&["--log-filter", "debug"]);

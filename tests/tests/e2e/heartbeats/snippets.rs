@@ -78,7 +78,7 @@ fn yaml(reader: &Reader, text: &str) -> Vec<Value> {
 }
 
 #[test]
-fn the_shell_script_and_the_line_of_a_crontab_say_how_a_job_ended() {
+fn the_shell_and_crontab_snippets_report_the_exit_status() {
     let desk = Desk::start(&["--cron", "0 2 * * *"]);
     desk.copy("shell", "true", "heartbeat.sh");
     assert_eq!(desk.run("sh", &["heartbeat.sh", "true"]).code, 0);
@@ -108,7 +108,7 @@ fn the_shell_script_and_the_line_of_a_crontab_say_how_a_job_ended() {
 }
 
 #[test]
-fn cron_itself_takes_every_line_that_is_printed_for_it() {
+fn cron_accepts_every_generated_line() {
     let desk = Desk::start(&["--every", "25h"]);
     let odd = [
         "*/15 7/4 * * fri-sun",
@@ -137,7 +137,7 @@ fn cron_itself_takes_every_line_that_is_printed_for_it() {
 }
 
 #[test]
-fn the_units_of_systemd_are_good_and_say_how_a_job_ended() {
+fn the_systemd_units_are_valid_and_report_the_exit_status() {
     let desk = Desk::start(&["--every", "25h", "--max-run", "2h"]);
     let text = desk.snippet("systemd", "/bin/true");
     let units = units(&text);
@@ -202,7 +202,7 @@ fn the_units_of_systemd_are_good_and_say_how_a_job_ended() {
 }
 
 #[test]
-fn the_job_of_kubernetes_is_one_and_its_script_says_how_the_job_ended() {
+fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
     let desk = Desk::start(&["--cron", "0 2 * * 1-5", "--tz", "Europe/Berlin"]);
     for (job, code) in [("true", 0), ("exit_with 3", 3)] {
         let objects = yaml(&desk.reader, &desk.snippet("kubernetes", job));
@@ -246,7 +246,7 @@ fn the_job_of_kubernetes_is_one_and_its_script_says_how_the_job_ended() {
 }
 
 #[test]
-fn the_workflow_of_github_is_one_and_its_commands_ping() {
+fn the_github_workflow_is_valid_and_its_commands_ping() {
     let desk = Desk::start(&["--cron", "0 2 * * *"]);
     let text = desk.snippet("github-actions", "true");
     let workflow = yaml(&desk.reader, &text).remove(0);
@@ -281,7 +281,7 @@ fn the_workflow_of_github_is_one_and_its_commands_ping() {
 const FAILS: &str = "\ndef job() -> None:\n    raise RuntimeError('out of space')\n";
 
 #[test]
-fn the_programs_in_python_ping_when_the_job_is_done_and_when_it_failed() {
+fn the_python_snippets_ping_on_success_and_failure() {
     let desk = Desk::start(&["--every", "25h"]);
     for tool in ["httpx", "requests"] {
         desk.copy(tool, "true", "job.py");
@@ -324,7 +324,7 @@ task.apply(throw=True)
 ";
 
 #[test]
-fn the_schedulers_in_python_run_the_job_and_it_pings() {
+fn the_python_scheduler_snippets_run_the_job_and_ping() {
     let desk = Desk::start(&["--cron", "*/5 8-18 * * 1-5", "--tz", "Europe/Berlin"]);
     for (tool, runs) in [("apscheduler", RUNS_NOW), ("celery", RUNS_HERE)] {
         desk.copy(tool, "true", "job.py");
@@ -342,7 +342,7 @@ fn the_schedulers_in_python_run_the_job_and_it_pings() {
 }
 
 #[test]
-fn the_program_in_javascript_pings_when_the_job_is_done_and_when_it_failed() {
+fn the_javascript_snippet_pings_on_success_and_failure() {
     let desk = Desk::start(&["--every", "25h", "--post-only"]);
     desk.copy("node", "true", "heartbeat.mjs");
     let done = desk.run("node", &["heartbeat.mjs"]);
@@ -365,7 +365,7 @@ sys.exit('no Go' if parser.parse(open('main.go', 'rb').read()).root_node.has_err
 ";
 
 #[test]
-fn the_program_in_go_is_go() {
+fn the_go_snippet_is_valid() {
     let desk = Desk::start(&["--every", "25h"]);
     desk.copy("go", "true", "main.go");
     desk.reader.must("python", &["-c", PARSES_GO]);
@@ -377,7 +377,7 @@ fn the_program_in_go_is_go() {
 }
 
 #[test]
-fn the_program_in_rust_pings_when_the_job_is_done_and_when_it_failed() {
+fn the_rust_snippet_pings_on_success_and_failure() {
     let desk = Desk::start(&["--every", "25h"]);
     let crates = Crates::of_this_suite();
     let works = desk.snippet("rust", "true");

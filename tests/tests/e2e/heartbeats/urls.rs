@@ -7,7 +7,7 @@ use vigilmon_tests::up::Options;
 use super::{Ward, asked, ping, pings, signals};
 
 #[test]
-fn after_a_rotation_both_urls_count_for_a_while_or_the_former_no_more() {
+fn a_rotation_keeps_the_old_url_temporarily_or_revokes_it() {
     let ward = Ward::start();
     let first = ward.add("job", &["--every", "1h"]);
     let second = ward.cli.ok(&["heartbeat", "rotate", "job"]);
@@ -32,7 +32,7 @@ fn after_a_rotation_both_urls_count_for_a_while_or_the_former_no_more() {
 }
 
 #[test]
-fn a_token_that_is_none_is_not_found_and_not_repeated() {
+fn an_unknown_token_returns_404_and_is_not_echoed() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);
     let token = url.rsplit('/').next().unwrap();
@@ -56,7 +56,7 @@ fn a_token_that_is_none_is_not_found_and_not_repeated() {
 }
 
 #[test]
-fn a_heartbeat_for_post_alone_is_not_pinged_by_looking_at_its_url() {
+fn a_post_only_heartbeat_does_not_count_get_requests() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h", "--post-only"]);
     for method in [Method::GET, Method::HEAD, Method::PUT] {
@@ -98,7 +98,7 @@ fn pings_of_a_paused_heartbeat_are_recorded_and_do_not_resume_it() {
 }
 
 #[test]
-fn a_job_is_known_by_its_slug_and_may_make_its_heartbeat_itself() {
+fn a_slug_url_pings_and_can_create_its_heartbeat() {
     let ward = Ward::start();
     let key = ward.cli.ok(&["heartbeat", "key"]);
     let key = key.trim();
@@ -125,7 +125,7 @@ fn a_job_is_known_by_its_slug_and_may_make_its_heartbeat_itself() {
 }
 
 #[test]
-fn the_url_of_a_name_never_changes_hands_unsaid() {
+fn a_slug_url_never_moves_to_another_heartbeat_silently() {
     let ward = Ward::start();
     ward.add("db backup", &["--every", "25h"]);
     let key = ward.cli.ok(&["heartbeat", "key"]);
@@ -156,7 +156,7 @@ fn the_url_of_a_name_never_changes_hands_unsaid() {
 }
 
 #[test]
-fn where_another_key_lies_beside_the_stores_it_is_said_and_pings_count_all_the_same() {
+fn a_wrong_secret_key_is_reported_and_pings_still_count() {
     let mut ward = Ward::start_with(|options, _| options.embedded());
     let url = ward.add("job", &["--every", "1h"]);
     let key = ward.cli.ok(&["heartbeat", "key"]);
@@ -198,7 +198,7 @@ fn where_another_key_lies_beside_the_stores_it_is_said_and_pings_count_all_the_s
 }
 
 #[test]
-fn what_a_job_said_is_shown_as_a_line_of_marks_with_how_long_its_runs_took() {
+fn the_ping_history_shows_signals_and_run_durations() {
     let ward = Ward::start();
     let url = ward.add("job", &["--every", "1h"]);
     ping(&format!("{url}/start?rid=a"));

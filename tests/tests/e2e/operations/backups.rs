@@ -40,7 +40,7 @@ pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, St
 }
 
 #[test]
-fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
+fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     let scene = Scene::with_email();
     let (site, other) = (Target::start(), Target::start());
     scene.watch("site", &site.url(), &[]);
@@ -121,7 +121,7 @@ fn a_restored_coordinator_knows_what_the_backup_knew_and_goes_on() {
 }
 
 #[test]
-fn a_backup_that_is_not_whole_or_lacks_its_key_is_refused_and_nothing_is_written() {
+fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     let up = Up::start(&Options::new().args(&["--regions", "us-east"]));
     up.cli()
         .ok(&["monitor", "add", "site", "--http", "http://127.0.0.1:9/"]);
@@ -166,7 +166,7 @@ fn a_backup_that_is_not_whole_or_lacks_its_key_is_refused_and_nothing_is_written
 }
 
 #[test]
-fn the_doctor_says_what_is_wrong_and_exits_by_it() {
+fn doctor_reports_problems_and_sets_the_exit_code() {
     let mut scene = Scene::with_email();
     let well = scene.cli.run(&["doctor"]);
     assert_eq!(well.code, 0, "{well:#?}");
@@ -218,7 +218,7 @@ fn the_doctor_says_what_is_wrong_and_exits_by_it() {
 }
 
 #[test]
-fn completions_and_manual_pages_are_read_by_those_who_use_them() {
+fn completions_and_man_pages_are_valid() {
     let folder = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
         let done = run_without_context(folder.path(), words);

@@ -41,7 +41,7 @@ fn run(program: &str, arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn three_regions_of_processes_with_files_do_the_main_job() {
+fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     let coordinator = Up::start_from_file(|http, grpc| {
         format!(
             "data_dir = \"data\"\n\
@@ -119,7 +119,7 @@ fn three_regions_of_processes_with_files_do_the_main_job() {
 }
 
 #[test]
-fn everything_wrong_with_a_file_is_named_with_its_line_and_nothing_starts() {
+fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
     let folder = folder();
     let file = folder.path().join("wrong.toml");
     let config = file.to_str().unwrap();
@@ -199,7 +199,7 @@ fn coordinator(file: &Path) -> Process {
 }
 
 #[test]
-fn sighup_brings_new_certificates_and_log_filter_and_a_bad_file_keeps_the_old() {
+fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let folder = folder();
     let (http, grpc) = (ports::free(), ports::free());
     let file = folder.path().join("coordinator.toml");
@@ -311,7 +311,7 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
 }
 
 #[test]
-fn an_agent_shows_how_it_stands_and_takes_a_new_token_at_sighup() {
+fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
     let up = Up::start_from_file(|http, grpc| {
         format!(
             "data_dir = \"data\"\n[http]\nlisten = \"127.0.0.1:{http}\"\n[grpc]\nlisten = \"127.0.0.1:{grpc}\"\n"

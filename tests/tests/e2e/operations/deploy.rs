@@ -66,7 +66,7 @@ fn in_full(example: &str) -> String {
 }
 
 #[test]
-fn example_settings_are_good_as_they_are_and_with_all_that_they_show() {
+fn sample_config_files_are_valid_as_shipped_and_uncommented() {
     let folder = folder();
     let certificate = rcgen::generate_simple_self_signed(["mon.example.org".to_owned()]).unwrap();
     let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
@@ -100,7 +100,7 @@ fn example_settings_are_good_as_they_are_and_with_all_that_they_show() {
 }
 
 #[test]
-fn systemd_takes_the_units_and_calls_them_well_shut_in() {
+fn systemd_accepts_the_units_and_rates_them_as_hardened() {
     let folder = folder();
     for name in ["vigilmon-coordinator", "vigilmon-agent"] {
         let unit = read(&format!("deploy/systemd/{name}.service"));

@@ -20,7 +20,7 @@ mod disk_alerts;
 const SMALL: u64 = 256 << 20;
 
 #[test]
-fn a_port_in_use_is_named() {
+fn a_port_in_use_is_reported() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let folder = tempfile::tempdir().unwrap();
@@ -31,7 +31,7 @@ fn a_port_in_use_is_named() {
 }
 
 #[test]
-fn a_data_folder_that_is_none_is_refused() {
+fn a_data_path_that_is_not_a_directory_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("data");
     fs::write(&file, "a letter").unwrap();
@@ -40,7 +40,7 @@ fn a_data_folder_that_is_none_is_refused() {
 }
 
 #[test]
-fn a_data_folder_that_cannot_be_made_is_named() {
+fn a_data_directory_that_cannot_be_created_is_reported() {
     // Nobody, root included, may make folders there.
     let options = Options::new().args(&["--data", "/sys/vigilmon-data"]);
     let folder = tempfile::tempdir().unwrap();
@@ -48,7 +48,7 @@ fn a_data_folder_that_cannot_be_made_is_named() {
 }
 
 #[test]
-fn a_full_disk_ends_it_with_a_clear_message_and_loses_nothing() {
+fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let mounted = folder.path().join("data");
     fs::create_dir(&mounted).unwrap();
@@ -91,7 +91,7 @@ fn a_full_disk_ends_it_with_a_clear_message_and_loses_nothing() {
 }
 
 #[test]
-fn a_second_coordinator_on_the_same_folder_is_refused() {
+fn a_second_coordinator_on_the_same_directory_is_rejected() {
     let mut up = Up::start(&Options::new());
     let folder = up.data();
     let second = launch_in(folder.parent().unwrap(), &Options::new());
@@ -101,7 +101,7 @@ fn a_second_coordinator_on_the_same_folder_is_refused() {
 }
 
 #[test]
-fn files_of_others_in_the_data_folder_are_left_alone() {
+fn unrelated_files_in_the_data_directory_are_left_alone() {
     let mut up = Up::start(&Options::new());
     let foreign = up.data().join("notes.txt");
     fs::write(&foreign, "mine").unwrap();
@@ -111,7 +111,7 @@ fn files_of_others_in_the_data_folder_are_left_alone() {
 }
 
 #[test]
-fn a_damaged_store_stops_the_start_and_is_left_as_it_is() {
+fn a_damaged_store_aborts_startup_and_is_not_modified() {
     let mut up = Up::start(&Options::new());
     up.cli()
         .ok(&["monitor", "add", "site", "--http", "http://127.0.0.1:9/"]);
@@ -141,7 +141,7 @@ fn a_damaged_store_stops_the_start_and_is_left_as_it_is() {
 }
 
 #[test]
-fn what_was_there_is_there_again_after_a_power_cut() {
+fn stored_data_survives_a_crash() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
     cli.ok(&[

@@ -14,7 +14,7 @@ macro_rules! killed_at {
     ($($name:ident: $point:literal $passages:expr,)*) => {$(
         #[test]
         fn $name() {
-            the_message_comes_once_although_killed_at($point, &$passages);
+            the_alert_arrives_once_despite_a_crash_at($point, &$passages);
         }
     )*};
 }
@@ -33,7 +33,7 @@ killed_at! {
 }
 
 #[test]
-fn a_restart_with_all_up_says_nothing() {
+fn a_restart_with_all_monitors_up_sends_no_notification() {
     let mut scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -47,7 +47,7 @@ fn a_restart_with_all_up_says_nothing() {
 }
 
 #[test]
-fn a_restart_during_an_incident_sends_no_second_message_and_the_recovery_comes() {
+fn a_restart_during_an_incident_repeats_no_alert_and_the_recovery_is_notified() {
     let mut scene = Scene::start();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -67,7 +67,7 @@ fn a_restart_during_an_incident_sends_no_second_message_and_the_recovery_comes()
 }
 
 #[test]
-fn why_an_incident_opened_reads_the_same_after_a_restart_and_an_edit() {
+fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
     let mut scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);
@@ -93,7 +93,7 @@ fn why_an_incident_opened_reads_the_same_after_a_restart_and_an_edit() {
     );
 }
 
-fn the_message_comes_once_although_killed_at(point: &str, passages: &[u32]) {
+fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
     for passages in passages {
         let scene = &mut Scene::with_email_and(|options, folder| {
             let armed = folder.join("armed");

@@ -84,7 +84,7 @@ fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
 }
 
 #[test]
-fn the_data_folder_is_its_owners_only() {
+fn only_the_owner_can_access_the_data_directory() {
     use std::os::unix::fs::PermissionsExt;
     let scene = Scene::with_email();
     let data = scene.up.data();
@@ -100,7 +100,7 @@ fn the_data_folder_is_its_owners_only() {
 }
 
 #[test]
-fn every_agent_says_who_asks() {
+fn the_user_agent_identifies_vigilmon_and_the_region() {
     let scene = Scene::with_email();
     let target = Target::start();
     scene.watch("site", &target.url(), &[]);

@@ -79,7 +79,7 @@ fn lives_reloads_and_stops(mut process: Process, manager: &Manager) {
 }
 
 #[test]
-fn the_service_manager_hears_of_a_coordinators_life() {
+fn a_coordinator_reports_its_lifecycle_to_the_service_manager() {
     let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
     let [http, grpc] = [ports::free(), ports::free()].map(|port| format!("127.0.0.1:{port}"));
     let arguments = ["--data", "data", "--http", &http, "--grpc", &grpc];
@@ -88,7 +88,7 @@ fn the_service_manager_hears_of_a_coordinators_life() {
 }
 
 #[test]
-fn the_service_manager_hears_of_an_agents_life() {
+fn an_agent_reports_its_lifecycle_to_the_service_manager() {
     let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
     std::fs::write(folder.path().join("token"), "vta_nobody").unwrap();
     let nobody = format!("https://127.0.0.1:{}", ports::free());

@@ -139,7 +139,7 @@ fn same_silences_and_status_page(said: &Value, cli: &Cli) {
 }
 
 #[test]
-fn a_data_directory_of_format_1_opens_whole() {
+fn a_data_directory_of_format_1_opens_without_loss() {
     let up = opens_whole(1);
     let cli = up.cli();
     // Nobody noted then what was observed: there are outages, and no figure.
@@ -152,7 +152,7 @@ fn a_data_directory_of_format_1_opens_whole() {
 }
 
 #[test]
-fn a_data_directory_of_format_4_opens_whole() {
+fn a_data_directory_of_format_4_opens_without_loss() {
     same_silences_and_status_page(&said(4), &opens_whole(4).cli());
 }
 
@@ -226,12 +226,12 @@ fn is_restored_whole(format: u32) -> Up {
 }
 
 #[test]
-fn a_backup_of_format_1_is_restored_whole() {
+fn a_backup_of_format_1_is_restored_without_loss() {
     is_restored_whole(1);
 }
 
 #[test]
-fn a_backup_of_format_4_is_restored_whole() {
+fn a_backup_of_format_4_is_restored_without_loss() {
     same_silences_and_status_page(&said(4), &is_restored_whole(4).cli());
 }
 

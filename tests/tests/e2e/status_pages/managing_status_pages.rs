@@ -36,7 +36,7 @@ fn lasting(cli: &Cli, name: &str) -> Value {
 }
 
 #[test]
-fn a_page_is_made_changed_and_removed_by_flags() {
+fn a_page_is_created_edited_and_removed_with_flags() {
     let (up, cli, _site) = start();
     let add = |more: &[&str]| {
         let add = [
@@ -139,7 +139,7 @@ fn a_page_is_made_changed_and_removed_by_flags() {
 }
 
 #[test]
-fn posts_are_written_as_texts_from_files_and_from_other_programs() {
+fn posts_are_read_from_arguments_files_and_standard_input() {
     let (up, cli, _site) = start();
     cli.ok(&[
         "status-page",
@@ -288,7 +288,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
 }
 
 #[test]
-fn a_backup_brings_pages_back_with_their_posts() {
+fn a_backup_restores_pages_with_their_posts() {
     let (up, cli, _site) = start();
     let add = ["status-page", "add", "acme", "--title", "Acme"];
     cli.ok(&[
@@ -333,7 +333,7 @@ fn a_backup_brings_pages_back_with_their_posts() {
 }
 
 #[test]
-fn any_line_is_a_public_name_in_flags_files_and_the_form() {
+fn public_names_can_contain_separators_in_flags_files_and_the_form() {
     let (up, cli, _site) = start();
     let entries = r"West/api=Paris\, Texas,I/O\, disks/shop=Paris\, Texas,nightly=a/b=c\";
     cli.ok(&[

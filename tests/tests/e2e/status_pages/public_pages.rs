@@ -70,7 +70,7 @@ async fn read(address: String, path: &'static str, until: Instant) -> Result<usi
 }
 
 #[test]
-fn a_crowd_of_readers_costs_no_job_its_ping() {
+fn heavy_status_page_traffic_loses_no_ping() {
     let up = Up::start(&Options::new());
     let names: Vec<String> = (0..JOBS).map(|number| format!("job-{number}")).collect();
     let jobs: Vec<_> = names
@@ -118,7 +118,7 @@ fn a_crowd_of_readers_costs_no_job_its_ping() {
 }
 
 #[test]
-fn a_host_name_of_a_page_shows_nothing_else_of_vigilmon_signed_in_or_not() {
+fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let page = format!(
         "status_pages:\n  - {{name: acme, title: Acme, monitors: [demo-api], host: {HOST}}}\n"
@@ -160,7 +160,7 @@ fn a_host_name_of_a_page_shows_nothing_else_of_vigilmon_signed_in_or_not() {
 }
 
 #[test]
-fn nginx_keeps_the_page_for_a_crowd_and_soon_has_the_next_one() {
+fn nginx_caches_the_page_and_refreshes_it_promptly() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     apply(
         &up,

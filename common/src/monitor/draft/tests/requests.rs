@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn redirects_are_answers_where_one_is_expected() {
+fn redirects_are_not_followed_if_3xx_is_expected() {
     let expects = |status: &str| {
         let http_draft = HttpDraft {
             expect_status: Some(status.into()),
@@ -18,7 +18,7 @@ fn redirects_are_answers_where_one_is_expected() {
 }
 
 #[test]
-fn urls_are_refused_with_the_remedy() {
+fn invalid_urls_are_rejected_with_the_fix() {
     let cases = [
         ("", "the URL is missing"),
         (
@@ -58,7 +58,7 @@ fn urls_are_refused_with_the_remedy() {
 }
 
 #[test]
-fn an_address_that_agents_may_not_reach_is_named_when_it_is_given() {
+fn a_denied_address_is_rejected_during_validation() {
     for denied in [
         "http://127.0.0.1:8000/",
         "http://localhost:8000/",
@@ -97,7 +97,7 @@ fn user_info_in_a_url_becomes_basic_authentication() {
 }
 
 #[test]
-fn credentials_are_given_once() {
+fn multiple_credentials_are_rejected() {
     let twice = [
         HttpDraft {
             basic: Some("a:b".into()),
@@ -121,7 +121,7 @@ fn credentials_are_given_once() {
 }
 
 #[test]
-fn a_body_assertion_on_head_is_refused() {
+fn a_body_assertion_on_head_is_rejected() {
     let head = HttpDraft {
         method: Some("HEAD".into()),
         contains: texts(&["ok"]),
@@ -131,7 +131,7 @@ fn a_body_assertion_on_head_is_refused() {
 }
 
 #[test]
-fn no_message_and_no_debug_form_shows_a_secret() {
+fn errors_and_debug_output_contain_no_secrets() {
     let secret = HttpDraft {
         url: Some("https://u:hunter2@api.example.com/x?key=hunter2".into()),
         header: texts(&["X-Api-Key: hunter2", "hunter2-without-colon"]),
@@ -178,7 +178,7 @@ fn backend(text: &str) -> MonitorDraft {
 }
 
 #[test]
-fn a_backend_is_named_by_its_address() {
+fn connect_to_requires_an_ip_address() {
     for text in [
         "1.1.1.1",
         "1.1.1.1:8443",
@@ -222,7 +222,7 @@ fn a_backend_obeys_the_address_policy_and_the_family() {
 }
 
 #[test]
-fn a_misdirected_request_names_the_way_to_ask_one_backend() {
+fn a_misdirected_request_suggests_connect_to() {
     let spec = |url: &str, header: &str| {
         let draft = http(HttpDraft {
             url: Some(url.into()),

@@ -40,7 +40,7 @@ impl DnsDraft {
     /// Every field below `dns` that is malformed, out of range, or a denied address.
     pub fn check(&self, addresses: Option<&AddressPolicy>) -> Result<DnsSpec, Problems> {
         let mut problems = Problems::none();
-        let record = word("record", self.record.as_deref(), &mut problems);
+        let record = parse_or_default("record", self.record.as_deref(), &mut problems);
         let name = self.check_name(record, &mut problems);
         let options = self
             .options
@@ -50,7 +50,8 @@ impl DnsDraft {
         let remedy =
             "specify an IP address with an optional port (default: 53), such as 192.0.2.53:5353";
         let server = self.server.as_deref();
-        if options::named(server).is_none() && addresses.is_some_and(AddressPolicy::is_public_only)
+        if options::non_empty(server).is_none()
+            && addresses.is_some_and(AddressPolicy::is_public_only)
         {
             problems.add("server", SERVER_REQUIRED, SERVER_REQUIRED_REMEDY);
         }
@@ -62,14 +63,15 @@ impl DnsDraft {
             addresses,
             &mut problems,
         );
-        let rcode = word("rcode", self.rcode.as_deref(), &mut problems).unwrap_or_default();
+        let rcode =
+            parse_or_default("rcode", self.rcode.as_deref(), &mut problems).unwrap_or_default();
         let spec = DnsSpec {
             name: name.unwrap_or_default(),
             server: server.map(|server| ConnectTo {
                 port: server.port.filter(|port| *port != PORT),
                 ..server
             }),
-            transport: word("transport", self.transport.as_deref(), &mut problems)
+            transport: parse_or_default("transport", self.transport.as_deref(), &mut problems)
                 .unwrap_or_default(),
             // Expected records cannot be validated without a valid record type.
             answers: record
@@ -98,7 +100,7 @@ impl DnsDraft {
             return Some(name.strip_suffix('.').unwrap_or(name).to_owned());
         };
         if record == Some(Record::Ptr) {
-            return Some(name_of(ip));
+            return Some(reverse_lookup_name(ip));
         }
         let message = format!("{ip} is an IP address, not a domain name");
         let remedy = "specify a domain name, or add --record PTR for a reverse lookup";
@@ -138,7 +140,7 @@ impl DnsDraft {
 }
 
 /// Parses an enum field. Returns the default if it is absent, and `None` if it is invalid.
-fn word<T>(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<T>
+fn parse_or_default<T>(field: &str, input: Option<&str>, problems: &mut Problems) -> Option<T>
 where
     T: Default + std::str::FromStr<Err = InvalidWord>,
 {
@@ -150,7 +152,7 @@ where
 }
 
 /// The name for a reverse lookup (RFC 1035, section 3.5; RFC 3596, section 2.5).
-fn name_of(ip: IpAddr) -> String {
+fn reverse_lookup_name(ip: IpAddr) -> String {
     match ip {
         IpAddr::V4(ip) => {
             let [a, b, c, d] = ip.octets();

@@ -142,7 +142,7 @@ impl Data {
     pub fn answered(record: Record, fields: Vec<String>) -> Self {
         let (parts, _) = record.parts();
         let normalize = |(part, field): (&Part, String)| match part {
-            Part::Name => plain_name(&field),
+            Part::Name => normalize_name(&field),
             Part::Word => field.to_ascii_lowercase(),
             Part::V4 | Part::V6 | Part::Number | Part::Text => field,
         };
@@ -247,11 +247,11 @@ fn read_name(text: &str) -> Option<String> {
     };
     let is_known = |b: u8| b.is_ascii_alphanumeric() || b"-_*.\\".contains(&b);
     let is_name = !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_known);
-    is_name.then(|| plain_name(&name))
+    is_name.then(|| normalize_name(&name))
 }
 
 /// Lowercases a name and removes the trailing dot, except from the root.
-fn plain_name(name: &str) -> String {
+fn normalize_name(name: &str) -> String {
     let bare = name.strip_suffix('.').filter(|bare| !bare.is_empty());
     bare.unwrap_or(name).to_ascii_lowercase()
 }
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_compared_as_the_data_of_its_record_is() {
+    fn expected_records_are_normalized_by_type() {
         let spf = "v=spf1 include:_spf.example.com -all";
         for (record, answered, written) in [
             (
@@ -406,7 +406,7 @@ mod tests {
     }
 
     #[test]
-    fn other_data_does_not_meet_an_answer() {
+    fn different_record_data_does_not_match() {
         for (record, answered, written) in [
             (Record::A, &["192.0.2.1"][..], "192.0.2.10"),
             (
@@ -427,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_the_data_of_a_record_is_no_answer() {
+    fn invalid_record_data_is_rejected() {
         for (record, written) in [
             (Record::A, "2001:db8::1"),
             (Record::A, "192.0.2.1 192.0.2.2"),
@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn a_type_is_understood_in_any_case() {
+    fn record_types_are_case_insensitive() {
         for record in Record::ALL {
             assert_eq!(record.as_str().parse(), Ok(record));
             assert_eq!(

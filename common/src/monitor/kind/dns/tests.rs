@@ -29,7 +29,7 @@ fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
 }
 
 #[test]
-fn a_name_is_understood_as_people_write_and_paste_it() {
+fn typed_and_pasted_names_are_normalized() {
     for (given, name) in [
         ("example.com", "example.com"),
         (" Example.COM.\n", "example.com"),
@@ -46,7 +46,7 @@ fn a_name_is_understood_as_people_write_and_paste_it() {
 }
 
 #[test]
-fn the_name_of_an_address_is_asked_for_where_people_give_the_address() {
+fn an_ip_address_becomes_a_reverse_lookup_name() {
     let spec = of("192.0.2.10", "PTR", &["host.example.com"]);
     assert_eq!(spec.check(None).unwrap().name, "10.2.0.192.in-addr.arpa");
     let spec = of("2001:db8::567:89ab", "ptr", &[]);
@@ -57,7 +57,7 @@ fn the_name_of_an_address_is_asked_for_where_people_give_the_address() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_said_at_once() {
+fn all_problems_are_reported_together() {
     let draft = DnsDraft {
         server: Some("dns.example.com".to_owned()),
         transport: Some("tls".to_owned()),
@@ -88,7 +88,7 @@ fn everything_that_is_wrong_is_said_at_once() {
 }
 
 #[test]
-fn a_server_is_an_address_that_agents_may_reach_by_the_version_of_ip_that_is_wanted() {
+fn the_server_must_be_an_allowed_address_of_the_selected_family() {
     let at = |server: &str, ip: &str| DnsDraft {
         server: Some(server.to_owned()),
         options: OptionsDraft {
@@ -126,7 +126,7 @@ fn a_server_is_an_address_that_agents_may_reach_by_the_version_of_ip_that_is_wan
 }
 
 #[test]
-fn an_answer_is_judged_by_its_code_then_by_its_records_then_by_its_latency() {
+fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
     let judge = |draft: &DnsDraft, answered: &Answered| {
         let spec = draft.check(None).unwrap();
         let outcome = spec.judge(answered, Duration::from_millis(20)).outcome;
@@ -224,7 +224,7 @@ fn an_answer_is_judged_by_its_code_then_by_its_records_then_by_its_latency() {
 }
 
 #[test]
-fn what_was_demanded_is_listed_with_how_it_was_met() {
+fn assertions_are_listed_with_their_results() {
     let spec = of("example.com", "A", &["192.0.2.1", "192.0.2.2"])
         .check(None)
         .unwrap();
@@ -238,7 +238,7 @@ fn what_was_demanded_is_listed_with_how_it_was_met() {
 }
 
 #[test]
-fn a_response_code_is_understood_in_any_case_and_shown_whatever_it_is() {
+fn rcodes_are_case_insensitive_and_unknown_ones_are_displayed() {
     for (word, number) in [
         ("NoError", 0),
         ("servfail", 2),

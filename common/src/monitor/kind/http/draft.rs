@@ -133,7 +133,7 @@ impl HttpDraft {
     ) -> Option<Url> {
         let url = web_url::check("url", self.url.as_deref(), schemes, problems)?;
         // With a backend, nothing connects to the URL's host.
-        let has_backend = options::named(self.connect_to.as_deref()).is_some();
+        let has_backend = options::non_empty(self.connect_to.as_deref()).is_some();
         self.check_host("url", &url, addresses.filter(|_| !has_backend), problems);
         Some(url)
     }
@@ -153,7 +153,7 @@ impl HttpDraft {
     }
 
     fn has_proxy(&self) -> bool {
-        options::named(self.proxy.as_ref().map(Secret::expose)).is_some()
+        options::non_empty(self.proxy.as_ref().map(Secret::expose)).is_some()
     }
 
     fn check_extras(
@@ -166,7 +166,7 @@ impl HttpDraft {
             ("resolver", &self.resolver),
             ("connect_to", &self.connect_to),
         ] {
-            if self.has_proxy() && options::named(value.as_deref()).is_some() {
+            if self.has_proxy() && options::non_empty(value.as_deref()).is_some() {
                 let message = format!(
                     "cannot be combined with `{other}`, because the proxy resolves the hostname"
                 );

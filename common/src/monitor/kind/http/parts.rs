@@ -34,7 +34,7 @@ pub(crate) fn request_headers(input: Option<&[String]>, problems: &mut Problems)
     for text in input.unwrap_or_default() {
         match header(text) {
             Ok((name, value)) => {
-                if let Some(remedy) = set_by_the_check(&name) {
+                if let Some(remedy) = reserved_header_remedy(&name) {
                     problems.add("header", format!("`{name}` cannot be set"), remedy);
                 }
                 headers.push(Header { name, value });
@@ -104,7 +104,7 @@ pub(super) fn header(text: &str) -> Result<(String, String), String> {
 }
 
 /// Headers that the check sets itself, and what to do instead.
-fn set_by_the_check(name: &str) -> Option<&'static str> {
+fn reserved_header_remedy(name: &str) -> Option<&'static str> {
     match name {
         "content-length" | "transfer-encoding" => Some("it is derived from the request body"),
         "connection" | "keep-alive" | "upgrade" | "te" | "trailer" | "proxy-connection" => {

@@ -492,7 +492,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
     #[test]
-    fn whatever_receivers_and_crashes_do_every_row_ends_once_and_in_order(
+    fn every_entry_is_settled_once_and_in_order_despite_failures_and_crashes(
         events in prop::collection::vec(event(), 1..80),
     ) {
         let mut world = World::new();

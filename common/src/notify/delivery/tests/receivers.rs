@@ -28,7 +28,7 @@ fn gone(receiver: &str) -> Refusal {
 const APART: u64 = 1_001;
 
 #[test]
-fn who_refused_for_a_while_gets_the_message_later_and_who_refused_for_good_does_not() {
+fn only_temporarily_rejected_recipients_are_retried() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     assert_eq!(
@@ -50,7 +50,7 @@ fn who_refused_for_a_while_gets_the_message_later_and_who_refused_for_good_does_
 }
 
 #[test]
-fn the_channel_works_and_its_fallback_hears_nothing_while_one_receiver_refuses() {
+fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     desk.finish(1, reached_but(vec![full("bob")]));
@@ -65,7 +65,7 @@ fn the_channel_works_and_its_fallback_hears_nothing_while_one_receiver_refuses()
 }
 
 #[test]
-fn the_end_reaches_the_others_at_once_and_the_one_who_waits_in_order() {
+fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     desk.finish(1, reached_but(vec![full("bob")]));
@@ -82,7 +82,7 @@ fn the_end_reaches_the_others_at_once_and_the_one_who_waits_in_order() {
 }
 
 #[test]
-fn where_all_refuse_the_message_goes_on_without_those_who_refused_for_good() {
+fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     let refusals = vec![full("bob"), gone("ann")];
@@ -112,7 +112,7 @@ fn where_all_refuse_the_message_goes_on_without_those_who_refused_for_good() {
 }
 
 #[test]
-fn a_refusal_that_a_setting_causes_ends_no_attempts_for_whoever_refuses_for_a_while() {
+fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
     let mut desk = Desk::new();
     desk.add(vec![opened(1, 1, A)]);
     let refused = Answer::ByReceiver {
@@ -129,7 +129,7 @@ fn a_refusal_that_a_setting_causes_ends_no_attempts_for_whoever_refuses_for_a_wh
 }
 
 #[test]
-fn a_test_is_over_though_a_receiver_refused_it_for_a_while() {
+fn a_test_is_not_retried_after_a_temporary_rejection() {
     let mut desk = Desk::new();
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
     desk.add(vec![test]);
@@ -138,7 +138,7 @@ fn a_test_is_over_though_a_receiver_refused_it_for_a_while() {
 }
 
 #[test]
-fn one_receiver_with_many_messages_leaves_room_for_the_channel() {
+fn the_backlog_of_one_recipient_does_not_block_the_channel() {
     let mut desk = Desk::new();
     let rows: Vec<Row> = (0..20).map(|n| opened(n, n as u8, B)).collect();
     let mut tried = desk.add(rows);
@@ -152,7 +152,7 @@ fn one_receiver_with_many_messages_leaves_room_for_the_channel() {
 }
 
 #[test]
-fn refusals_are_told_in_one_line_of_bounded_length() {
+fn rejections_are_summarized_in_one_line_of_limited_length() {
     let refusals: Vec<Refusal> = (0..50).map(|n| full(&format!("r{n}"))).collect();
     let told = Refusal::told(&refusals);
     assert!(told.starts_with("r0: 452 mailbox full; r1: "), "{told}");

@@ -42,7 +42,7 @@ impl Desk {
 }
 
 #[test]
-fn a_step_is_not_tried_before_its_owner_was_asked_once() {
+fn a_step_is_dispatched_to_its_owner_once_before_any_attempt() {
     let mut desk = Desk::new();
     assert_eq!(desk.add(vec![opened(1, 1, A), step_row(2, 1, 1, 300)]), [1]);
     desk.deliver(1);
@@ -63,7 +63,7 @@ fn a_step_is_not_tried_before_its_owner_was_asked_once() {
 }
 
 #[test]
-fn a_step_that_fires_is_sent_before_the_end_and_its_day_begins_then() {
+fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
     let mut desk = Desk::new();
     let step = step_row(1, 1, 1, 2 * 86_400);
     desk.add(vec![step.clone()]);
@@ -92,7 +92,7 @@ fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
 }
 
 #[test]
-fn a_step_that_is_put_off_is_asked_about_again() {
+fn a_postponed_step_is_dispatched_again() {
     let mut desk = Desk::new();
     let step = step_row(1, 1, 1, 60);
     desk.add(vec![step.clone()]);
@@ -105,7 +105,7 @@ fn a_step_that_is_put_off_is_asked_about_again() {
 }
 
 #[test]
-fn a_newer_step_takes_the_place_of_one_that_waits() {
+fn a_newer_step_supersedes_a_waiting_one() {
     let mut desk = Desk::new();
     desk.add(vec![step_row(1, 1, 1, 60), step_row(2, 2, 1, 60)]);
     let newer = step_row(3, 1, 2, 120);
@@ -117,7 +117,7 @@ fn a_newer_step_takes_the_place_of_one_that_waits() {
 }
 
 #[test]
-fn a_step_that_its_owner_has_is_left_to_it() {
+fn a_dispatched_step_is_not_superseded() {
     let mut desk = Desk::new();
     let step = step_row(1, 1, 1, 60);
     desk.add(vec![step.clone()]);
@@ -130,7 +130,7 @@ fn a_step_that_its_owner_has_is_left_to_it() {
 }
 
 #[test]
-fn a_restart_asks_again_and_settles_what_was_decided() {
+fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
     let mut desk = Desk::new();
     let withheld = step_row(2, 2, 1, 60);
     let sent = step_row(3, 3, 1, 60);
@@ -146,7 +146,7 @@ fn a_restart_asks_again_and_settles_what_was_decided() {
 }
 
 #[test]
-fn a_clock_that_is_set_makes_no_step_early_nor_late() {
+fn a_clock_jump_does_not_change_the_delay_of_a_step() {
     for by in [-600, 600] {
         let mut desk = Desk::new();
         let step = step_row(2, 1, 1, 300);

@@ -43,7 +43,7 @@ fn a_long_storm_slows_to_a_digest_a_minute_and_leaves_the_fallback_alone() {
 }
 
 #[test]
-fn an_end_shares_the_digest_of_its_beginning_or_waits_for_its_answer() {
+fn a_resolution_shares_the_digest_of_its_opening_or_waits_for_its_outcome() {
     let mut desk = storm();
     desk.add(vec![resolved(10, 7, A)]);
     desk.wait(10);
@@ -54,7 +54,7 @@ fn an_end_shares_the_digest_of_its_beginning_or_waits_for_its_answer() {
 }
 
 #[test]
-fn a_failed_digest_is_tried_again_as_one_and_then_copied() {
+fn a_failed_digest_is_retried_as_a_digest_and_then_copied() {
     let mut desk = storm();
     desk.random = 14_999;
     let mut copies = Vec::new();
@@ -83,7 +83,7 @@ fn a_test_and_other_channels_do_not_wait() {
 }
 
 #[test]
-fn a_channel_that_becomes_a_webhook_gets_each_row_at_once() {
+fn a_channel_that_becomes_a_webhook_gets_each_entry_immediately() {
     let mut desk = storm();
     desk.machine.set_takes_digests(channel_id(A), false);
     assert_eq!(desk.wait(0), [6, 7, 8, 9]);
@@ -100,7 +100,7 @@ fn the_next_digest_moves_with_the_clock() {
 }
 
 #[test]
-fn rows_for_other_receivers_get_a_digest_of_their_own_at_the_same_time() {
+fn entries_for_other_recipients_get_a_separate_concurrent_digest() {
     let mut desk = storm();
     for n in [10_u8, 11] {
         let mut row = opened(n.into(), n, A);
@@ -112,7 +112,7 @@ fn rows_for_other_receivers_get_a_digest_of_their_own_at_the_same_time() {
 }
 
 #[test]
-fn what_one_digest_cannot_hold_follows_without_a_gap() {
+fn entries_over_the_digest_limit_follow_immediately() {
     let mut desk = storm();
     let update = |n: u32| row(n.into(), 9, n, A, "incident.updated");
     desk.add((10..).take(DIGEST_MAX).map(update).collect());

@@ -25,7 +25,7 @@ const HOST: &str = "discord.com";
 /// Discord's domains.
 pub(super) const HOSTS: [&str; 2] = [HOST, "discordapp.com"];
 /// Path suffixes of the Slack-compatible and GitHub-compatible endpoints, which are removed.
-const OTHER_FORMS: [&str; 2] = ["slack", "github"];
+const COMPATIBILITY_SUFFIXES: [&str; 2] = ["slack", "github"];
 
 /// Error codes after which no request to the same URL can ever succeed.
 const GONE: [i64; 3] = [
@@ -92,7 +92,7 @@ impl Endpoint {
     }
 
     /// Whether a URL is a webhook on a Discord host.
-    pub(in crate::notify) fn is_discords(text: &str) -> bool {
+    pub(in crate::notify) fn is_discord_webhook(text: &str) -> bool {
         Url::parse(text).is_ok_and(|url| is_discord(&url) && Path::of(url.path()).is_some())
     }
 
@@ -110,7 +110,10 @@ impl<'a> Path<'a> {
     /// Parses a path that ends in `webhooks/ID/TOKEN`, with an optional compatibility suffix.
     fn of(path: &'a str) -> Option<Self> {
         let mut parts: Vec<&str> = path.trim_end_matches('/').split('/').collect();
-        if parts.last().is_some_and(|last| OTHER_FORMS.contains(last)) {
+        if parts
+            .last()
+            .is_some_and(|last| COMPATIBILITY_SUFFIXES.contains(last))
+        {
             parts.pop();
         }
         let [prefix @ .., "webhooks", id, token] = parts.as_slice() else {
@@ -150,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copied_url_is_posted_to_with_a_version() {
+    fn an_api_version_is_added_to_a_discord_url() {
         let posted = "https://discord.com/api/v10/webhooks/12/x-Y_z";
         for copied in [
             "https://discord.com/api/webhooks/12/x-Y_z",
@@ -165,7 +168,7 @@ mod tests {
             "http://discord.com:80/api/webhooks/12/x-Y_z",
         ] {
             assert_eq!(Endpoint::of(copied).url, format!("{posted}?wait=true"));
-            assert!(Endpoint::is_discords(copied), "{copied}");
+            assert!(Endpoint::is_discord_webhook(copied), "{copied}");
         }
         let thread = Endpoint::of("https://discord.com/api/webhooks/12/x-Y_z?thread_id=5").url;
         assert_eq!(thread, format!("{posted}?thread_id=5&wait=true"));
@@ -192,12 +195,12 @@ mod tests {
             ),
         ] {
             assert_eq!(Endpoint::of(given).url, posted);
-            assert!(!Endpoint::is_discords(given), "{given}");
+            assert!(!Endpoint::is_discord_webhook(given), "{given}");
         }
     }
 
     #[test]
-    fn a_time_to_wait_is_read_in_the_unit_of_the_version() {
+    fn the_unit_of_retry_after_depends_on_the_api_version() {
         let wait = |path: &str, value| {
             let endpoint = Endpoint::of(&format!("http://127.0.0.1:9/api/{path}webhooks/12/x"));
             endpoint.retry_after(value).map(|wait| wait.as_millis())

@@ -42,7 +42,7 @@ fn up_is_a_green_embed_with_a_field_for_each_fact() {
 }
 
 #[test]
-fn what_a_target_said_is_not_read_as_markup() {
+fn markup_in_a_target_response_is_escaped() {
     let said = "@everyone <@123> [click](https://evil.example) **bold** `x` \\";
     let payload = of(said, &[TransitionKind::Opened]);
     assert_eq!(
@@ -54,7 +54,7 @@ fn what_a_target_said_is_not_read_as_markup() {
 }
 
 #[test]
-fn a_fact_of_white_space_is_no_empty_field() {
+fn a_blank_fact_does_not_produce_an_empty_field() {
     let payload = of(" \n\u{202e} ", &[TransitionKind::Opened]);
     assert_eq!(payload["embeds"][0]["fields"][0]["value"], "–");
 }
@@ -63,7 +63,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn no_message_is_beyond_a_limit(message in hostile()) {
+    fn any_message_is_within_the_limits(message in hostile()) {
         let payload = read(&message);
         let embed = &payload["embeds"][0];
         let size = |value: &Value| value.as_str().unwrap().encode_utf16().count();

@@ -54,7 +54,7 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
 }
 
 #[test]
-fn the_bar_has_the_colour_of_what_happened() {
+fn the_bar_color_matches_the_event() {
     use TransitionKind::{Acknowledged, Opened, Resolved};
     for (scope, kinds, color, sign) in [
         (Scope::Global, &[Opened][..], "#d0342c", "🔴 DOWN"),
@@ -111,7 +111,7 @@ fn calls(text: &str) -> bool {
 }
 
 #[test]
-fn what_a_target_said_calls_nobody_on_any_service_that_takes_the_payload() {
+fn a_target_response_creates_no_mention_on_any_compatible_service() {
     let said = "@all @channel @here @everyone @ada.l <!channel> <@U123> <!subteam^S1> -@all";
     let payload = saying(said);
     for (text, _) in texts(&payload) {
@@ -123,7 +123,7 @@ fn what_a_target_said_calls_nobody_on_any_service_that_takes_the_payload() {
 }
 
 #[test]
-fn what_a_target_said_makes_no_link() {
+fn a_target_response_creates_no_link() {
     let said = "<https://evil.example|click> [bank](https://evil.example) & https://evil.example";
     let payload = saying(said);
     let text = payload["text"].as_str().unwrap();
@@ -138,7 +138,7 @@ fn what_a_target_said_makes_no_link() {
 }
 
 #[test]
-fn what_slack_would_format_is_plain_text() {
+fn facts_with_formatting_are_sent_as_plain_text() {
     let reason = |said: &str| saying(said)["attachments"][0]["blocks"][0]["text"].clone();
     for said in [
         "*bold*",
@@ -175,7 +175,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn no_message_is_beyond_a_limit_or_carries_markup(message in hostile()) {
+    fn any_message_is_within_the_limits_and_has_no_markup(message in hostile()) {
         let link = message.link.as_deref().and_then(chat::link);
         let links = [link, chat::runbook_link(&message)];
         for (text, max) in texts(&read(&message)) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::*;
 use crate::session::testing::{assigned, delta, monitor, position};
 
-fn load(held: &mut Held, revision: u64, monitors: &[Assigned]) -> Change {
+fn load(held: &mut AssignmentState, revision: u64, monitors: &[Assigned]) -> Change {
     let count = u32::try_from(monitors.len()).unwrap();
     held.begin(position(revision, monitors), count);
     held.part(monitors.to_vec()).unwrap();
@@ -15,14 +15,17 @@ fn load(held: &mut Held, revision: u64, monitors: &[Assigned]) -> Change {
 }
 
 /// An agent with a limit of 2, and monitors 1 to 4 at revision 10.
-fn over_limit() -> (Held, [Assigned; 4]) {
-    let (mut held, all) = (Held::new(2), [1, 2, 3, 4].map(|n| assigned(n, 1)));
+fn over_limit() -> (AssignmentState, [Assigned; 4]) {
+    let (mut held, all) = (
+        AssignmentState::new(2),
+        [1, 2, 3, 4].map(|n| assigned(n, 1)),
+    );
     load(&mut held, 10, &all);
     assert_eq!(rejected(&held), [monitor(3), monitor(4)]);
     (held, all)
 }
 
-fn rejected(held: &Held) -> Vec<MonitorId> {
+fn rejected(held: &AssignmentState) -> Vec<MonitorId> {
     held.rejects().iter().map(|it| it.monitor).collect()
 }
 
@@ -79,7 +82,7 @@ fn thousands_of_rejections_are_reported_in_part_and_stay_in_the_digest() {
         Assigned::from(assignment)
     };
     let all: Vec<_> = (0..5000).map(numbered).collect();
-    let mut held = Held::new(2);
+    let mut held = AssignmentState::new(2);
     assert_eq!(load(&mut held, 10, &all).rejects.len(), 4998);
     assert_eq!(held.rejects().len(), REJECTS_MAX);
     let change = held.delta(delta(10, &[], &[0], &all[1..]));
@@ -88,7 +91,7 @@ fn thousands_of_rejections_are_reported_in_part_and_stay_in_the_digest() {
 
 #[test]
 fn a_snapshot_does_not_duplicate_the_specifications_of_unchanged_monitors() {
-    let mut held = Held::new(2);
+    let mut held = AssignmentState::new(2);
     let scheduled = load(&mut held, 10, &[assigned(1, 1), assigned(2, 1)]).upserts;
     let change = load(&mut held, 11, &[assigned(1, 1), assigned(2, 2)]);
     assert_eq!(started(&change), [monitor(2)]);

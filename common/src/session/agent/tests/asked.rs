@@ -18,7 +18,7 @@ fn check_now(revision: u64, delay: Duration) -> CheckNow {
 }
 
 #[test]
-fn a_check_that_is_asked_for_starts_after_its_delay() {
+fn an_on_demand_check_starts_after_its_delay() {
     let ask = check_now(10, Duration::from_secs(1));
     let effects = Bench::up().hear(CoordinatorMessage::CheckNow(ask), at(1));
     let [Effect::Run(run)] = &effects[..] else {
@@ -31,7 +31,7 @@ fn a_check_that_is_asked_for_starts_after_its_delay() {
 }
 
 #[test]
-fn a_check_of_a_revision_that_is_not_there_yet_waits_for_it() {
+fn a_request_is_deferred_until_its_revision_arrives() {
     let mut bench = Bench::up();
     let ask = check_now(11, Duration::ZERO);
     assert!(
@@ -46,7 +46,7 @@ fn a_check_of_a_revision_that_is_not_there_yet_waits_for_it() {
 }
 
 #[test]
-fn a_check_that_cannot_be_made_is_refused_to_those_who_wait() {
+fn a_waiting_caller_gets_an_error_if_the_check_cannot_run() {
     let mut ask = check_now(0, Duration::ZERO);
     ask.answer = true;
     ask.what = Target::Inline(None);
@@ -61,7 +61,7 @@ fn a_check_that_cannot_be_made_is_refused_to_those_who_wait() {
 }
 
 #[test]
-fn the_summary_tells_the_newest_result_its_run_and_the_last_other_one() {
+fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
     let mut bench = Bench::up();
     let inconclusive = Outcome::Inconclusive(Reason::new(
         crate::outcome::ReasonCode::AgentOverload,

@@ -28,7 +28,7 @@ fn a_delta_of_another_revision_or_epoch_is_not_applied() {
 }
 
 #[test]
-fn a_snapshot_is_in_force_whole_or_not_at_all() {
+fn a_snapshot_is_applied_atomically() {
     let whole = snapshot(20, &[assigned(3, 1), assigned(4, 1)]);
     for cut_after in 1..=3 {
         let mut bench = Bench::up();
@@ -50,7 +50,7 @@ fn a_snapshot_is_in_force_whole_or_not_at_all() {
 }
 
 #[test]
-fn a_snapshot_that_is_not_what_was_announced_is_asked_for_again() {
+fn a_mismatched_snapshot_is_requested_again() {
     let mut bench = Bench::up();
     let mut messages = transfer(&snapshot(20, &[assigned(3, 1), assigned(4, 1)]));
     messages[1] = CoordinatorMessage::SnapshotPart(vec![assigned(3, 1), assigned(4, 2)]);
@@ -82,7 +82,7 @@ fn a_snapshot_restarts_only_what_changed() {
 }
 
 #[test]
-fn deltas_beside_a_snapshot_that_was_asked_for_are_passed_over() {
+fn deltas_are_ignored_while_a_snapshot_is_pending() {
     let mut bench = Bench::up();
     let mut misfit = delta(10, &[], &[1], &[assigned(2, 1)]);
     misfit.prev_revision = 3;
@@ -97,7 +97,7 @@ fn deltas_beside_a_snapshot_that_was_asked_for_are_passed_over() {
 }
 
 #[test]
-fn a_kind_that_this_build_cannot_read_is_rejected_and_yet_in_the_digest() {
+fn an_unsupported_check_type_is_rejected_but_stays_in_the_digest() {
     let mut bench = Bench::new(settings());
     bench.connect(at(0), welcome(Sync::Snapshot, 10));
     let monitors = [assigned(1, 1), unreadable(2)];
@@ -109,7 +109,7 @@ fn a_kind_that_this_build_cannot_read_is_rejected_and_yet_in_the_digest() {
 }
 
 #[test]
-fn what_is_rejected_is_told_again_to_every_session() {
+fn rejections_are_reported_again_in_every_session() {
     let mut bench = Bench::up();
     let denied = Reject {
         monitor: monitor(1),
@@ -155,7 +155,7 @@ fn an_orphan_agent_stops_probing_after_the_time_to_live() {
 }
 
 #[test]
-fn an_agent_that_was_replaced_stops_probing_and_stays_away() {
+fn a_replaced_agent_stops_checking_and_does_not_reconnect() {
     let mut bench = Bench::up();
     let window = Duration::ZERO;
     let why = Leave::Replaced;

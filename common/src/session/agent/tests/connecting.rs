@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn an_agent_comes_back_with_full_jitter_and_a_bound() {
+fn reconnection_uses_capped_backoff_with_full_jitter() {
     let mut bench = Bench::new(settings());
     let mut now = at(0);
     for bound in [1, 2, 2, 2, 2] {
@@ -23,7 +23,7 @@ fn an_agent_comes_back_with_full_jitter_and_a_bound() {
 }
 
 #[test]
-fn a_thousand_agents_that_lost_their_coordinator_together_come_back_one_by_one() {
+fn the_reconnections_of_a_thousand_agents_are_staggered() {
     let mut seed = 1_u64;
     let mut jitter = || {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -55,7 +55,7 @@ fn a_thousand_agents_that_lost_their_coordinator_together_come_back_one_by_one()
 }
 
 #[test]
-fn a_refused_agent_does_not_ask_again_at_once() {
+fn a_rejected_agent_does_not_retry_immediately() {
     let mut bench = Bench::new(settings());
     bench.on(Input::Tick, at(0));
     let refused = true;
@@ -70,7 +70,7 @@ fn a_refused_agent_does_not_ask_again_at_once() {
 }
 
 #[test]
-fn a_coordinator_that_falls_silent_is_left() {
+fn the_agent_disconnects_after_missed_keepalives() {
     let mut bench = Bench::up();
     let pulse = bench.on(Input::Tick, at(5));
     assert!(matches!(&pulse[..], [Effect::Send(AgentMessage::Pulse(_))]));
@@ -80,7 +80,7 @@ fn a_coordinator_that_falls_silent_is_left() {
 }
 
 #[test]
-fn a_coordinator_that_never_welcomes_is_left() {
+fn the_agent_disconnects_if_no_welcome_arrives() {
     let mut bench = Bench::new(settings());
     bench.on(Input::Tick, at(0));
     bench.on(Input::Connected, at(0));
@@ -89,7 +89,7 @@ fn a_coordinator_that_never_welcomes_is_left() {
 }
 
 #[test]
-fn agents_come_back_spread_over_the_window_of_a_coordinator_that_goes() {
+fn reconnections_are_spread_over_the_drain_window() {
     let mut bench = Bench::up();
     bench.produce(1, Outcome::Up, at(1));
     let window = Duration::from_secs(8);

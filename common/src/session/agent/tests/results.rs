@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn news_goes_at_once_and_the_rest_in_batches() {
+fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
     let mut bench = Bench::up();
     assert!(bench.produce(1, Outcome::Up, at(1)).is_empty());
     assert_eq!(bench.end.next_wake(), Some(at(2)));
@@ -86,7 +86,7 @@ fn a_full_batch_is_sent_immediately() {
 }
 
 #[test]
-fn no_more_results_are_on_their_way_than_there_are_credits() {
+fn results_in_flight_never_exceed_the_credits() {
     let mut bench = Bench::new(settings());
     bench.connect(at(0), welcome(Sync::Snapshot, 3));
     bench.hold(&[assigned(1, 1)], at(0));
@@ -103,7 +103,7 @@ fn no_more_results_are_on_their_way_than_there_are_credits() {
 }
 
 #[test]
-fn what_was_not_acked_when_a_session_broke_goes_over_backfill_alone() {
+fn unacked_results_of_a_lost_session_are_resent_only_as_backfill() {
     let mut bench = Bench::up();
     bench.produce(1, down(), at(1));
     bench.produce(2, down(), at(1));
@@ -119,7 +119,7 @@ fn what_was_not_acked_when_a_session_broke_goes_over_backfill_alone() {
 }
 
 #[test]
-fn a_backfill_that_breaks_is_tried_again() {
+fn a_failed_backfill_is_retried() {
     let mut bench = Bench::up();
     bench.cut(at(3));
     bench.produce(1, down(), at(4));
@@ -159,7 +159,7 @@ fn acked_results_are_kept_for_five_minutes_only() {
 }
 
 #[test]
-fn a_refused_result_is_forgotten_and_never_sent_again() {
+fn a_rejected_result_is_never_resent() {
     let mut bench = Bench::up();
     bench.produce(1, down(), at(1));
     let mut refusing = ack(1, 4096);
@@ -175,7 +175,7 @@ fn a_refused_result_is_forgotten_and_never_sent_again() {
 }
 
 #[test]
-fn what_overflows_are_the_oldest_successes_and_a_gap_says_so() {
+fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
     let mut small = settings();
     small.limits = Limits {
         count: 32,
@@ -212,7 +212,7 @@ fn what_overflows_are_the_oldest_successes_and_a_gap_says_so() {
 }
 
 #[test]
-fn a_gap_that_was_on_its_way_when_the_session_broke_is_told_again() {
+fn a_gap_in_flight_is_resent_after_a_disconnect() {
     let mut bench = Bench::up();
     let gap = Gap {
         monitor: monitor(1),
@@ -234,7 +234,7 @@ fn a_gap_that_was_on_its_way_when_the_session_broke_is_told_again() {
 }
 
 #[test]
-fn results_of_a_monitor_that_is_not_held_are_dropped() {
+fn results_of_an_unassigned_monitor_are_dropped() {
     let mut bench = Bench::up();
     assert!(bench.produce(9, down(), at(1)).is_empty());
     assert_eq!(bench.end.unacked(), 0);

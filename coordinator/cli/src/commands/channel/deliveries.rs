@@ -137,7 +137,13 @@ fn result(delivery: &v1::Delivery) -> String {
 fn rows(delivery: &v1::Delivery) -> Vec<[String; 5]> {
     let below = |recipient: String, result: &str, detail: &str| {
         let empty = String::new;
-        [empty(), empty(), recipient, result.to_owned(), detail.to_owned()]
+        [
+            empty(),
+            empty(),
+            recipient,
+            result.to_owned(),
+            detail.to_owned(),
+        ]
     };
     let mut rows = vec![row(delivery)];
     if !delivery.receiver.is_empty() && delivery.refusals.is_empty() {

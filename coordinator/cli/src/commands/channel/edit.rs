@@ -56,7 +56,9 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
         let mut mask = vec!["name".to_owned()];
         let is_common = |path: &&String| ["fallback", "time_zone"].contains(&path.as_str());
         mask.extend(paths.iter().filter(is_common).cloned());
-        let kind = changes.kind.map(|it| merge(stored.kind.clone(), it, &paths));
+        let kind = changes
+            .kind
+            .map(|it| merge(stored.kind.clone(), it, &paths));
         let mut warnings = Vec::new();
         if let Some(kind) = &kind {
             // In a mask, `service` selects the settings of any type.
@@ -98,10 +100,13 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
 /// Merges the changes into the stored settings. A different type replaces them all.
 fn merge(stored: Option<Kind>, changes: Kind, paths: &[String]) -> Kind {
     match (stored, changes) {
-        (Some(Kind::Service(mut stored)), Kind::Service(changes)) if stored.name == changes.name => {
+        (Some(Kind::Service(mut stored)), Kind::Service(changes))
+            if stored.name == changes.name =>
+        {
             // `--telegram TOKEN:CHAT` sets both. The token itself contains one colon.
             let token = changes.settings.get("token");
-            if changes.name == TELEGRAM.name && token.is_some_and(|it| it.matches(':').count() > 1) {
+            if changes.name == TELEGRAM.name && token.is_some_and(|it| it.matches(':').count() > 1)
+            {
                 stored.settings.remove("chat");
             }
             stored.settings.extend(changes.settings);

@@ -47,13 +47,21 @@ fn sentence(
         clauses.push(used_by("route", &route_names.join(", "), route_names.len()));
     }
     if !monitor_names.is_empty() {
-        clauses.push(used_by("monitor", &monitor_names.join(", "), monitor_names.len()));
+        clauses.push(used_by(
+            "monitor",
+            &monitor_names.join(", "),
+            monitor_names.len(),
+        ));
     }
     if !fallback_for.is_empty() {
         clauses.push(format!("fallback for {}", fallback_for.join(", ")));
     }
     if !routes.is_empty() && route_names.is_empty() && monitor_names.is_empty() {
-        let other = if fallback_for.is_empty() { "" } else { "other " };
+        let other = if fallback_for.is_empty() {
+            ""
+        } else {
+            "other "
+        };
         clauses.push(format!(
             "no route uses {0}, so it receives no {other}notifications until you add it to a route \
              (`vigilmon route add NAME --to {0}`) or a monitor (`--notify {0}`)",
@@ -109,14 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn routes_reach_a_channel_at_once_or_by_a_step() {
+    fn routes_and_escalation_steps_are_listed() {
         let routes = [route("day", "ops", "boss"), route("night", "boss", "ops")];
         let clauses = sentence(&channel("ops", ""), &routes, &[], &[]);
         assert_eq!(clauses, "used by routes day, night (after 5m)");
     }
 
     #[test]
-    fn monitors_and_channels_that_name_it_are_said() {
+    fn monitors_and_fallbacks_are_listed() {
         let monitor = v1::Monitor {
             name: "api".to_owned(),
             spec: Some(v1::MonitorSpec {
@@ -142,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_channel_that_nobody_reaches_says_what_happens_then() {
+    fn an_unused_channel_is_explained() {
         let ops = channel("ops", "");
         let clauses = sentence(&ops, &[route("day", "mail", "boss")], &[], &[]);
         assert!(

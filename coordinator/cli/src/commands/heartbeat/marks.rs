@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn each_ping_has_its_mark_the_newest_last() {
+    fn each_ping_has_a_symbol_newest_last() {
         let lost = v1::Ping {
             never_finished: true,
             ..ping("start")
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_fit_on_the_line_and_only_what_is_there_is_explained() {
+    fn the_line_keeps_the_newest_pings_and_the_legend_lists_only_their_symbols() {
         let pings: Vec<v1::Ping> = ["success", "success", "fail"].map(ping).into();
         assert_eq!(
             line(&pings, 2, true),
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_are_plain_where_the_locale_is() {
+    fn symbols_are_ascii_without_a_utf_8_locale() {
         let with = |name: &'static str, value: &'static str| {
             is_ascii(move |asked| (asked == name).then(|| value.to_owned()))
         };

@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ping_is_a_row_that_says_how_the_run_went() {
+    fn a_ping_row_shows_the_result_of_the_run() {
         let row = row(&ping());
         let wanted = [
             "7",
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_read_all_of_a_ping() {
+    fn json_includes_all_fields_of_a_ping() {
         let value = to_json(&ping());
         assert_eq!(value["at"], "2026-03-01T10:02:03.004Z");
         assert_eq!(value["run_seconds"], 754);
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn many_pings_in_one_and_a_run_without_an_end_are_seen() {
+    fn aggregated_pings_and_unfinished_runs_are_shown() {
         let counted = v1::Ping {
             count: 240,
             signal: "success".to_owned(),
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_one_line_that_commands_no_terminal() {
+    fn a_message_is_one_line_without_terminal_escapes() {
         let line = |body: &[u8]| first_line(body).unwrap_or_default();
         assert_eq!(line(b"\n  disk full\r\n/dev/sda"), "disk full");
         assert_eq!(
@@ -246,13 +246,13 @@ mod tests {
     }
 
     #[test]
-    fn a_body_commands_no_terminal() {
+    fn terminal_escapes_in_a_body_are_replaced() {
         assert_eq!(harmless("a\tb\r\n\u{1b}[31mred\n"), "a\tb\n\u{fffd}[31mred");
         assert_eq!(harmless("\u{9b}31mred\u{7f}"), "\u{fffd}31mred\u{fffd}");
     }
 
     #[test]
-    fn a_body_that_is_no_text_is_told_by_its_bytes_too() {
+    fn a_binary_body_is_also_included_as_base64() {
         let text = body_json(7, "grün".as_bytes());
         assert_eq!(
             text,

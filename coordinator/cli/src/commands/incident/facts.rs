@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_heartbeat_says_what_was_expected_and_what_came_last() {
+    fn a_heartbeat_incident_shows_the_schedule_and_the_last_ping() {
         let every = prost_types::Duration {
             seconds: 90_000,
             nanos: 0,

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_has_the_room_that_the_rest_leaves() {
+    fn the_reason_gets_the_remaining_width() {
         let row = ["36cc48ca", "resolved", "2026-11-27 01:06", "MISSED job"].map(str::to_owned);
         let rows = [row];
         assert_eq!(room(&rows, 80), 80 - 8 - 8 - 16 - 10 - 8);
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happened_is_said_in_the_words_of_messages() {
+    fn the_subject_uses_the_wording_of_notifications() {
         let of = |code: &str, scope: v1::Scope| {
             let facts = v1::MonitorFacts {
                 name: "job".to_owned(),

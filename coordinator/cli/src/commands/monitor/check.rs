@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_is_judged_by_the_rule_that_is_given() {
+    fn a_url_check_uses_the_specified_quorum() {
         let all = [
             ("majority", "usd", Up),
             ("majority", "udd", Down),
@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_reason_is_told_once_and_in_full() {
+    fn a_long_reason_is_printed_once_in_full() {
         let text = "certificate is of no trusted authority: the server does not send the \
                     intermediate certificate of Example Intermediate R3";
         let row = |region: &str, text: &str| v1::CheckRow {
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_behind_a_redirect_names_the_place_that_failed() {
+    fn a_failure_after_a_redirect_shows_the_final_url() {
         let why = v1::Reason {
             text: "503 Service Unavailable".to_owned(),
             ..Default::default()
@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn places_that_failed_behind_a_redirect_are_said_once() {
+    fn failed_redirect_targets_are_listed_once() {
         let result = |reason: bool, hop: &str| v1::CheckResult {
             reason: reason.then(v1::Reason::default),
             observation: Some(v1::Observation {
@@ -449,14 +449,14 @@ mod tests {
     }
 
     #[test]
-    fn a_saved_monitor_is_judged_by_its_own_quorum() {
+    fn a_saved_monitor_uses_its_own_quorum() {
         assert_eq!(verdict(&rows("uud"), &Required::Known(1)), Down);
         assert_eq!(verdict(&rows("uud"), &Required::Known(2)), Up);
         assert_eq!(verdict(&rows("uud"), &Required::Known(3)), Undecided);
     }
 
     #[test]
-    fn where_nobody_answers_nothing_is_decided() {
+    fn a_check_without_results_is_undecided() {
         let majority = Required::Rule(String::new());
         assert_eq!(verdict(&[], &majority), Undecided);
         assert_eq!(verdict(&rows("uu-"), &majority), Up);

@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_monitor_says_its_rule_its_state_and_who_fails() {
+    fn the_quorum_status_and_failing_regions_are_shown() {
         let text = lines(&monitor()).join("\n");
         assert!(text.contains("majority (3 of 4)"), "{text}");
         assert!(
@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn long_names_and_reasons_go_on_below_their_beginning() {
+    fn long_names_and_reasons_wrap_with_an_indent() {
         let mut long = monitor();
         let spec = long.spec.get_or_insert_default();
         spec.labels = (0..9)
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn response_times_stand_by_region_where_a_check_succeeded() {
+    fn response_times_are_listed_for_regions_with_a_successful_check() {
         let times = |region: &str, count| v1::RegionResponseTimes {
             region: region.to_owned(),
             whole: Some(v1::ResponseTimes {
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn who_fails_is_said_once() {
+    fn failing_regions_are_listed_once() {
         let mut down = monitor();
         let detail = "1 of 4 regions failing since 10:02 (us-east); 3 required";
         let state = down.state.get_or_insert_default();
@@ -477,7 +477,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_for_scripts_has_the_contracts_keys() {
+    fn json_has_the_stable_keys() {
         let row = json(&monitor());
         assert_eq!(row["status"], "up");
         assert_eq!(row["http"]["url"], row["target"]);

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_matchers_have_to_fit_the_same_monitor() {
+    fn all_matchers_must_match_the_same_monitor() {
         let critical = i32::from(v1::Severity::Critical);
         let route = v1::Route {
             monitors: vec!["api".to_owned()],

@@ -26,7 +26,11 @@ pub(super) fn title(silence: &v1::Silence) -> String {
 
 /// The text output, with at most `windows` occurrences.
 pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
-    let mut lines = vec![format!("{}, created by {}", title(silence), silence.creator)];
+    let mut lines = vec![format!(
+        "{}, created by {}",
+        title(silence),
+        silence.creator
+    )];
     let mut say = |label: &str, value: &str| {
         if !value.is_empty() {
             lines.extend(format::wrapped_field(label, value));

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_has_its_parts() {
+    fn an_entry_is_split_into_group_name_and_monitor() {
         let of = |group, name, monitor| json!({ "group": group, "name": name, "monitor": monitor });
         assert_eq!(entry("api"), of(None::<&str>, "api", "api"));
         assert_eq!(entry("Core/api"), of(Some("Core"), "api", "api"));

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_value_goes_on_below_itself() {
+    fn a_long_value_wraps_with_a_hanging_indent() {
         let rows = row("Can reach", &reaches(&AddressPolicy::local()));
         assert!(rows.len() > 1, "{rows:?}");
         assert!(rows.iter().all(|line| line.len() <= WIDTH), "{rows:?}");

@@ -58,7 +58,7 @@ heartbeats:
 }
 
 #[test]
-fn what_is_wrong_with_a_schedule_is_said_with_its_places() {
+fn schedule_errors_are_reported_with_their_locations() {
     let said = wrong(
         "heartbeats:
   - name: both
@@ -93,7 +93,7 @@ fn what_is_wrong_with_a_schedule_is_said_with_its_places() {
 }
 
 #[test]
-fn monitors_and_heartbeats_share_their_names() {
+fn monitors_and_heartbeats_share_a_namespace() {
     let said = texts(&[
         ("a.yaml", "heartbeats: [{name: api, every: 1h}]"),
         (
@@ -111,7 +111,7 @@ fn monitors_and_heartbeats_share_their_names() {
 }
 
 #[test]
-fn what_the_coordinator_finds_of_heartbeats_is_led_back_to_its_place() {
+fn coordinator_errors_about_heartbeats_are_mapped_to_source_locations() {
     let mut read = texts(&[(
         "a.yaml",
         "heartbeats:
@@ -147,7 +147,7 @@ fn what_the_coordinator_finds_of_heartbeats_is_led_back_to_its_place() {
 }
 
 #[test]
-fn only_what_differs_from_its_default_is_exported() {
+fn default_values_are_not_exported() {
     let given = right(
         "
 heartbeats:
@@ -176,7 +176,7 @@ heartbeats:
 }
 
 #[test]
-fn the_schema_knows_either_schedule() {
+fn the_schema_accepts_either_schedule_type() {
     let schema = schema();
     let heartbeat = &schema["properties"]["heartbeats"]["items"];
     assert_eq!(

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn values_are_taken_as_templates_and_people_write_them() {
+fn alternative_value_formats_are_accepted() {
     let read = right(
         "
 channels:
@@ -46,14 +46,14 @@ heartbeats:
 }
 
 #[test]
-fn a_map_of_names_is_no_list() {
+fn a_map_of_names_is_rejected_in_place_of_a_list() {
     let said = wrong("monitors:\n  api: {http: {url: x}}\n");
     let expected = "a.yaml:2:3: monitors: expected a list; start each item with `- name:`";
     assert_eq!(said, [expected]);
 }
 
 #[test]
-fn an_empty_variable_is_no_secret_and_no_secret_is_shown() {
+fn an_empty_secret_variable_is_rejected_and_errors_omit_secrets() {
     let read = read_texts(
         vec![file(
             "a.yaml",
@@ -93,7 +93,7 @@ fn an_empty_variable_is_no_secret_and_no_secret_is_shown() {
 }
 
 #[test]
-fn a_character_that_looks_like_another_is_named_with_its_place() {
+fn a_lookalike_character_is_reported_with_its_location() {
     for (text, place, named, remedy) in [
         (
             "heartbeats:\n  - name:\u{a0}nightly\n    every: 25h\n",
@@ -151,7 +151,7 @@ fn a_character_that_looks_like_another_is_named_with_its_place() {
 }
 
 #[test]
-fn a_template_that_was_not_rendered_is_named() {
+fn an_unrendered_template_is_reported() {
     for text in [
         "heartbeats:\n  - name: {{ s }}\n    every: 25h\n",
         "heartbeats:\n  {% for s in all %}\n  - name: a\n    every: 25h\n",
@@ -178,7 +178,7 @@ fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_variable_that_is_not_set_is_said_once() {
+fn an_unset_variable_is_reported_once() {
     let said = refused_url(
         "\"${SHOP_URL}\"",
         "`${SHOP_URL}` is not a valid URL",
@@ -197,13 +197,13 @@ fn a_variable_that_is_not_set_is_said_once() {
 }
 
 #[test]
-fn a_character_that_a_message_names_has_one_remedy() {
+fn a_character_quoted_in_an_error_gets_no_second_hint() {
     let said = refused_url("Ana’s", "wrong", "remove `’`");
     assert!(said.len() == 1 && !said[0].contains("U+2019"), "{said:?}");
 }
 
 #[test]
-fn a_prune_needs_files_that_say_something() {
+fn prune_rejects_files_that_define_nothing() {
     let refused = |files: &[(&str, &str)]| {
         let mut read = texts(files);
         read.refuse_silent();
@@ -240,7 +240,7 @@ fn a_prune_needs_files_that_say_something() {
 }
 
 #[test]
-fn what_stands_in_a_broken_file_is_not_missed() {
+fn objects_in_an_unparsable_file_are_not_reported_as_missing() {
     let files = [
         ("a.yaml", "channels:\n- {name: ops\n- ["),
         ("b.yaml", "routes: [{name: all, to: [ops]}]"),

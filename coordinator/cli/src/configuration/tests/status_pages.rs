@@ -14,7 +14,7 @@ fn read_in(folder: &Path, text: &str) -> Read {
 }
 
 #[test]
-fn a_page_is_read_and_written_as_it_was() {
+fn a_page_round_trips() {
     let given = right(
         "
 status_pages:
@@ -36,7 +36,7 @@ status_pages:
 }
 
 #[test]
-fn the_example_of_the_documentation_is_right() {
+fn the_documentation_example_is_valid() {
     let page = include_str!("../../../../../docs/web-ui/status-pages.md");
     let (_, example) = page.split_once("```yaml\n").unwrap();
     let (example, _) = example.split_once("```").unwrap();
@@ -48,7 +48,7 @@ fn the_example_of_the_documentation_is_right() {
 }
 
 #[test]
-fn a_logo_lies_beside_the_file_that_names_it() {
+fn a_logo_path_is_relative_to_its_configuration_file() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("images")).unwrap();
     std::fs::write(folder.path().join("images/logo.svg"), SVG).unwrap();
@@ -63,7 +63,7 @@ fn a_logo_lies_beside_the_file_that_names_it() {
 }
 
 #[test]
-fn a_logo_that_is_none_is_said_with_its_place_and_once() {
+fn an_invalid_logo_is_reported_once_with_its_location() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("notes.txt"), "no picture").unwrap();
     let mut read = read_in(
@@ -95,7 +95,7 @@ fn a_logo_that_is_none_is_said_with_its_place_and_once() {
 }
 
 #[test]
-fn small_files_cannot_name_more_pictures_than_fit() {
+fn the_total_size_of_referenced_logos_is_limited() {
     let folder = tempfile::tempdir().unwrap();
     let svg = format!("{SVG}<!--{}-->", "x".repeat(99_000));
     std::fs::write(folder.path().join("logo.svg"), svg).unwrap();
@@ -111,7 +111,7 @@ fn small_files_cannot_name_more_pictures_than_fit() {
 }
 
 #[test]
-fn an_entry_that_the_coordinator_does_not_know_is_led_back_to_its_place() {
+fn an_unknown_entry_is_mapped_to_its_source_location() {
     let mut read = texts(&[(
         "a.yaml",
         "status_pages:

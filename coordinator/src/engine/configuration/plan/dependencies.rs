@@ -12,7 +12,7 @@ use crate::engine::configuration::Wanted;
 impl Planner<'_> {
     /// Reads the drafts again, so that one with other problems is still part of the graph.
     pub(super) fn dependencies(&mut self, wanted: &Wanted, watched: &Watched) {
-        let current = self.input.on;
+        let current = self.input.current;
         let monitors = current.monitors.values();
         let monitors = monitors.map(|one| (one.id, one.spec.depends_on.as_slice()));
         let heartbeats = current.heartbeats.values();
@@ -53,7 +53,10 @@ impl Planner<'_> {
         };
         for (id, list, index) in changed {
             if let Some(violation) = violations.remove(&id) {
-                self.note_below(&format!("{list}[{index}]"), violation.problem(name).into());
+                self.add_nested_problems(
+                    &format!("{list}[{index}]"),
+                    violation.problem(name).into(),
+                );
             }
         }
     }

@@ -13,7 +13,7 @@ impl Planner<'_> {
     /// A token is free once its heartbeat is pruned or gets another one, so one plan can move it.
     pub(super) fn ping_tokens(&mut self, wanted: &Wanted, watched: &Watched) {
         let mut holders: HashMap<[u8; 32], Name> = HashMap::new();
-        for (name, stored) in &self.input.on.heartbeats {
+        for (name, stored) in &self.input.current.heartbeats {
             let chosen = wanted.ping_tokens.get(name);
             if watched.id(name).is_some() && chosen.is_none_or(|it| stored.is_current_token(it)) {
                 holders.extend(stored.tokens.iter().map(|it| (it.digest, name.clone())));

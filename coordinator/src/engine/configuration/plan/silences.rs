@@ -11,12 +11,16 @@ use super::{Channels, Names, Planner, Save, Wanted, Watched};
 
 impl Planner<'_> {
     pub(super) fn silences(&mut self, wanted: &Wanted, channels: &Channels, watched: &Watched) {
-        let (current, now) = (self.input.on, self.input.now);
+        let (current, now) = (self.input.current, self.input.now);
         let mut declared = self.declared_silences(wanted, &Names { channels, watched });
         if declared.is_empty() {
             return;
         }
-        let stored: Vec<&Silence> = current.silences.iter().filter(|one| !one.is_over(now)).collect();
+        let stored: Vec<&Silence> = current
+            .silences
+            .iter()
+            .filter(|one| !one.is_over(now))
+            .collect();
         for (_, silence) in &mut declared {
             keep_announcement(silence, wanted, &stored);
         }
@@ -28,7 +32,10 @@ impl Planner<'_> {
             ..one.clone()
         };
         let exported: Vec<Silence> = stored.iter().copied().map(export).collect();
-        let ended = current.silences.iter().filter(|one| one.was_ended_early(now));
+        let ended = current
+            .silences
+            .iter()
+            .filter(|one| one.was_ended_early(now));
         let ended: Vec<Silence> = ended.map(export).collect();
         let pairs = pair_with_stored(
             &declared.iter().map(|(_, one)| one).collect::<Vec<_>>(),
@@ -88,13 +95,13 @@ impl Planner<'_> {
                 let path = format!("{list}[{index}]");
                 match draft.check_declared(names, self.new_id(SilenceId::new), self.input.now) {
                     Ok(silence) if silence.is_named() && !seen.insert(silence.name()) => {
-                        self.twice(&path, &silence.name())
+                        self.report_duplicate(&path, &silence.name())
                     }
                     Ok(silence) => {
-                        let project = self.input.on.project;
+                        let project = self.input.current.project;
                         declared.push((path, Silence { project, ..silence }));
                     }
-                    Err(nested) => self.note_below(&path, nested),
+                    Err(nested) => self.add_nested_problems(&path, nested),
                 }
             }
         }
@@ -102,7 +109,7 @@ impl Planner<'_> {
     }
 
     fn evict_silences(&mut self) {
-        let (stored, now) = (&self.input.on.silences, self.input.now);
+        let (stored, now) = (&self.input.current.silences, self.input.now);
         let created = self
             .out
             .silences

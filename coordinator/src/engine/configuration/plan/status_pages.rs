@@ -24,16 +24,16 @@ impl Planner<'_> {
             let mut page = match draft.check(&known) {
                 Ok(page) => page,
                 Err(nested) => {
-                    self.note_below(&path, nested);
+                    self.add_nested_problems(&path, nested);
                     continue;
                 }
             };
             if !seen.insert(page.slug.clone()) {
-                self.twice(&path, page.slug.as_str());
+                self.report_duplicate(&path, page.slug.as_str());
                 continue;
             }
-            page.project = self.input.on.project;
-            let mut stored = self.input.on.status_pages.values();
+            page.project = self.input.current.project;
+            let mut stored = self.input.current.status_pages.values();
             match stored.find(|one| one.slug == page.slug) {
                 Some(former) => {
                     page.id = former.id;
@@ -49,13 +49,13 @@ impl Planner<'_> {
             }
             pages.push((index, page));
         }
-        let mut all = self.input.on.status_pages.clone();
+        let mut all = self.input.current.status_pages.clone();
         all.extend(pages.iter().map(|(_, page)| (page.id, page.clone())));
         for (index, mut page) in pages {
             if let Some(taken) = host_taken(&page, all.values()) {
-                self.note_below(&format!("status_pages[{index}]"), taken.into());
+                self.add_nested_problems(&format!("status_pages[{index}]"), taken.into());
             }
-            let former = self.input.on.status_pages.get(&page.id).cloned();
+            let former = self.input.current.status_pages.get(&page.id).cloned();
             if former.as_ref() == Some(&page) {
                 self.out.unchanged += 1;
                 continue;

@@ -107,7 +107,7 @@ impl Planner<'_> {
         if let Some(labels) = &wanted.prune {
             self.prune(labels, &listed);
         }
-        let stored = self.input.on.watched_names().into_iter();
+        let stored = self.input.current.watched_names().into_iter();
         let mut ids: BTreeMap<Name, MonitorId> = stored.map(|(id, name)| (name, id)).collect();
         for name in self.out.removed_names().values() {
             ids.remove(name);
@@ -124,10 +124,10 @@ impl Planner<'_> {
     }
 
     fn monitors(&mut self, wanted: &Wanted, known: &Known<'_>, watched: &Watched, seen: &mut Seen) {
-        let existing = &self.input.on.monitors;
+        let existing = &self.input.current.monitors;
         for (index, draft) in wanted.monitors.iter().enumerate() {
             let path = format!("monitors[{index}]");
-            self.take_name(Object::Monitor, &path, draft.name.as_deref(), seen);
+            self.claim_name(Object::Monitor, &path, draft.name.as_deref(), seen);
             let known = Known {
                 addresses: self.input.addresses.of(draft),
                 ..*known
@@ -145,7 +145,7 @@ impl Planner<'_> {
                     }
                     self.save_monitor(existing.get(&spec.name), spec, wanted, watched);
                 }
-                Err(nested) => self.note_below(&path, nested),
+                Err(nested) => self.add_nested_problems(&path, nested),
             }
         }
     }
@@ -157,10 +157,10 @@ impl Planner<'_> {
         watched: &Watched,
         seen: &mut Seen,
     ) {
-        let existing = &self.input.on.heartbeats;
+        let existing = &self.input.current.heartbeats;
         for (index, draft) in wanted.heartbeats.iter().enumerate() {
             let path = format!("heartbeats[{index}]");
-            self.take_name(Object::Heartbeat, &path, draft.name.as_deref(), seen);
+            self.claim_name(Object::Heartbeat, &path, draft.name.as_deref(), seen);
             match draft.check(known) {
                 Ok(mut spec) => {
                     let stored = existing.get(&spec.name);
@@ -169,27 +169,27 @@ impl Planner<'_> {
                     }
                     self.save_heartbeat(stored, spec, wanted, watched);
                 }
-                Err(nested) => self.note_below(&path, nested),
+                Err(nested) => self.add_nested_problems(&path, nested),
             }
         }
     }
 
     /// Records a name, and reports a conflict with another entry or a stored object. Invalid names
     /// are left to the draft's validation.
-    fn take_name(&mut self, kind: Object, path: &str, raw_name: Option<&str>, seen: &mut Seen) {
+    fn claim_name(&mut self, kind: Object, path: &str, raw_name: Option<&str>, seen: &mut Seen) {
         let Some(name) = raw_name.and_then(|raw_name| Name::parse(raw_name).ok()) else {
             return;
         };
         let field = format!("{path}.name");
         if let Some((other, first)) = seen.get(&name) {
             if *other == kind {
-                return self.twice(path, name.as_str());
+                return self.report_duplicate(path, name.as_str());
             }
             let message = format!("`{name}` is already used by {first}");
             let remedy = "use a name that is unique across monitors and heartbeats";
             return self.problems.add(field, message, remedy);
         }
-        if let Some(other) = other_kind(self.input.on, kind, &name) {
+        if let Some(other) = other_kind(self.input.current, kind, &name) {
             let (kind, other) = (kind.as_str(), other.as_str());
             let message = format!("`{name}` is an existing {other} and cannot become a {kind}");
             let remedy = format!("use a different name, or remove the {other} first");
@@ -200,7 +200,7 @@ impl Planner<'_> {
 
     /// Checks that new heartbeats have unique slugs. Existing duplicates are tolerated.
     fn slugs(&mut self, drafts: &[HeartbeatDraft]) {
-        let existing = &self.input.on.heartbeats;
+        let existing = &self.input.current.heartbeats;
         let removed: BTreeSet<MonitorId> = self.out.gone_heartbeats.iter().map(|h| h.id).collect();
         let remaining = existing.values().filter(|h| !removed.contains(&h.id));
         let mut taken: HashMap<String, Name> = remaining
@@ -245,7 +245,7 @@ impl Planner<'_> {
             },
             None => Monitor {
                 paused,
-                project: self.input.on.project,
+                project: self.input.current.project,
                 ..Monitor::new(watched.ids[&spec.name], spec, now)
             },
         };
@@ -271,7 +271,7 @@ impl Planner<'_> {
                 let token = token.unwrap_or_else(self.input.new_token);
                 Some(Heartbeat {
                     paused: paused.unwrap_or_default(),
-                    project: self.input.on.project,
+                    project: self.input.current.project,
                     ..Heartbeat::new(watched.ids[&spec.name], spec, token, now)
                 })
             }
@@ -295,11 +295,12 @@ impl Planner<'_> {
             return;
         }
         let goes = |name: &Name, actual: &BTreeMap<String, String>| {
-            let has =
-                |(key, value): (&String, &String)| actual.get(key).is_some_and(|v| is_same(v, value));
+            let has = |(key, value): (&String, &String)| {
+                actual.get(key).is_some_and(|v| is_same(v, value))
+            };
             !listed.contains(name) && labels.iter().all(has)
         };
-        let current = self.input.on;
+        let current = self.input.current;
         let monitors = current.monitors.values();
         let monitors = monitors.filter(|m| goes(&m.spec.name, &m.spec.labels));
         self.out.gone.extend(monitors.cloned());
@@ -312,7 +313,10 @@ impl Planner<'_> {
 /// The type of the stored object with this name, if it differs from `kind`.
 fn other_kind(current: &Configuration, kind: Object, name: &Name) -> Option<Object> {
     match kind {
-        Object::Heartbeat => current.monitors.contains_key(name).then_some(Object::Monitor),
+        Object::Heartbeat => current
+            .monitors
+            .contains_key(name)
+            .then_some(Object::Monitor),
         _ => current
             .heartbeats
             .contains_key(name)

@@ -47,7 +47,7 @@ fn a_new_heartbeat_gets_a_token_and_keeps_it() {
 }
 
 #[test]
-fn an_absent_field_of_a_heartbeat_has_its_default_again() {
+fn an_omitted_heartbeat_field_is_reset_to_its_default() {
     let mut strict = heartbeat("nightly");
     (strict.every, strict.cron) = (None, Some("0 2 * * *".to_owned()));
     strict.grace = Some(Duration::ZERO);
@@ -60,7 +60,7 @@ fn an_absent_field_of_a_heartbeat_has_its_default_again() {
 }
 
 #[test]
-fn routes_and_heartbeats_name_each_other_and_channels_in_any_order() {
+fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
     let mut nightly = heartbeat("nightly");
     nightly.notify = Some(vec!["ops".to_owned()]);
     let mut wanted = with_heartbeats(vec![nightly]);
@@ -98,7 +98,7 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
 }
 
 #[test]
-fn a_monitor_does_not_become_a_heartbeat_nor_back() {
+fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
     let mut api = monitor("api");
     api.labels = Some(labels("web"));
     let on = after(&Wanted {
@@ -133,7 +133,7 @@ fn a_monitor_does_not_become_a_heartbeat_nor_back() {
 }
 
 #[test]
-fn what_is_wrong_with_heartbeats_is_said_with_all_the_rest() {
+fn heartbeat_problems_are_reported_with_all_others() {
     let mut both = heartbeat("both");
     both.cron = Some("0 2 * * *".to_owned());
     let mut zone = heartbeat("zone");
@@ -157,7 +157,7 @@ fn what_is_wrong_with_heartbeats_is_said_with_all_the_rest() {
 }
 
 #[test]
-fn heartbeats_that_the_labels_cover_go_with_the_monitors() {
+fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     let labelled = |name: &str, team: &str| HeartbeatDraft {
         labels: Some(labels(team)),
         ..heartbeat(name)
@@ -188,7 +188,7 @@ fn heartbeats_that_the_labels_cover_go_with_the_monitors() {
 }
 
 #[test]
-fn a_new_heartbeat_takes_the_slug_of_none_that_there_will_be() {
+fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
     let old = HeartbeatDraft {
         labels: Some(labels("web")),
         ..heartbeat("db backup")

@@ -7,7 +7,7 @@ use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Name;
 
 use super::*;
-use crate::engine::testkit::{Scene, by, secs};
+use crate::engine::testkit::{Fixture, by, secs};
 use crate::engine::{SESSION_QUEUE, fleet};
 
 const MONITORS: usize = 12;
@@ -24,14 +24,14 @@ struct Agent {
     _inbox: mpsc::Receiver<ToAgent>,
 }
 
-async fn token(scene: &Scene) -> TokenId {
+async fn token(scene: &Fixture) -> TokenId {
     let created = scene
         .engine
         .create_agent_token(by(), region(), String::new(), None);
     created.await.unwrap().0.id
 }
 
-async fn add_monitors(scene: &Scene) {
+async fn add_monitors(scene: &Fixture) {
     for n in 0..MONITORS {
         let http = HttpDraft {
             url: Some("https://example.com/".to_owned()),
@@ -47,7 +47,7 @@ async fn add_monitors(scene: &Scene) {
     }
 }
 
-async fn connect(scene: &Scene, token: TokenId, n: u8) -> Agent {
+async fn connect(scene: &Fixture, token: TokenId, n: u8) -> Agent {
     scene.clock.advance(secs(1));
     let arrival = Arrival {
         token,
@@ -68,13 +68,13 @@ async fn connect(scene: &Scene, token: TokenId, n: u8) -> Agent {
     }
 }
 
-async fn disconnect(scene: &Scene, agent: &Agent) {
+async fn disconnect(scene: &Fixture, agent: &Agent) {
     scene.engine.disconnect(agent.id, SESSION).await;
     tick(scene).await;
 }
 
 /// Runs the fleet owner's periodic work, after the commands that are already queued.
-async fn tick(scene: &Scene) {
+async fn tick(scene: &Fixture) {
     let (command, done) = fleet::command(&scene.engine.project, |fleet| {
         Box::pin(async move { fleet.tick().await.map_err(Failure::Store) })
     });
@@ -82,12 +82,12 @@ async fn tick(scene: &Scene) {
     done.await.unwrap().unwrap();
 }
 
-async fn advance(scene: &Scene, by: std::time::Duration) {
+async fn advance(scene: &Fixture, by: std::time::Duration) {
     scene.clock.advance(by);
     tick(scene).await;
 }
 
-async fn assigned(scene: &Scene, agent: &Agent) -> usize {
+async fn assigned(scene: &Fixture, agent: &Agent) -> usize {
     scene
         .engine
         .snapshot(agent.id)
@@ -97,7 +97,7 @@ async fn assigned(scene: &Scene, agent: &Agent) -> usize {
         .len()
 }
 
-fn names(scene: &Scene) -> Vec<String> {
+fn names(scene: &Fixture) -> Vec<String> {
     let directory = scene.engine.directory().read();
     let agents = directory.agents().values();
     let mut names: Vec<_> = agents.map(|view| view.record.name.to_string()).collect();
@@ -105,7 +105,7 @@ fn names(scene: &Scene) -> Vec<String> {
     names
 }
 
-async fn report_clock(scene: &Scene, agent: &Agent, reading: Reading) {
+async fn report_clock(scene: &Fixture, agent: &Agent, reading: Reading) {
     for _ in 0..4 {
         scene.engine.record_agent_clock(agent.id, reading);
         advance(scene, secs(5)).await;
@@ -115,7 +115,7 @@ async fn report_clock(scene: &Scene, agent: &Agent, reading: Reading) {
 #[tokio::test]
 async fn the_connected_agent_has_all_monitors_throughout_a_rollout() {
     for old_stops_first in [false, true] {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         let token = token(&scene).await;
         let mut old = connect(&scene, token, 0).await;
         add_monitors(&scene).await;
@@ -129,14 +129,14 @@ async fn the_connected_agent_has_all_monitors_throughout_a_rollout() {
             assert_eq!(assigned(&scene, &new).await, MONITORS);
             old = new;
         }
-        let scene = scene.killed(secs(1)).await;
+        let scene = scene.crash_and_restart(secs(1)).await;
         assert_eq!(connect(&scene, token, 4).await.assigned, MONITORS);
     }
 }
 
 #[tokio::test]
 async fn the_last_agent_of_a_region_takes_over_all_monitors() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let token = token(&scene).await;
     let mut agents = Vec::new();
     for n in 0..8 {
@@ -151,7 +151,7 @@ async fn the_last_agent_of_a_region_takes_over_all_monitors() {
 
 #[tokio::test]
 async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_stay_away() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let token = token(&scene).await;
     let mut agents = Vec::new();
     for n in 0..8 {
@@ -159,7 +159,7 @@ async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_stay_away
     }
     add_monitors(&scene).await;
     let before = assigned(&scene, &agents[0]).await;
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     let first = connect(&scene, token, 0).await;
     assert_eq!(first.assigned, before);
     advance(&scene, RECONNECT_GRACE).await;
@@ -168,7 +168,7 @@ async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_stay_away
 
 #[tokio::test]
 async fn a_departed_agent_is_removed_after_a_day_if_its_region_has_another() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let token = token(&scene).await;
     let first = connect(&scene, token, 0).await;
     add_monitors(&scene).await;
@@ -184,19 +184,19 @@ async fn a_departed_agent_is_removed_after_a_day_if_its_region_has_another() {
     advance(&scene, secs(1)).await;
     assert_eq!(names(&scene), ["pod-2"]);
 
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     assert_eq!(names(&scene), ["pod-2"]);
     assert_eq!(connect(&scene, token, 0).await.assigned, MONITORS);
 }
 
 #[tokio::test]
 async fn restarts_do_not_postpone_the_removal_of_an_agent_that_left_during_a_crash() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let token = token(&scene).await;
     connect(&scene, token, 0).await;
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     advance(&scene, REMOVE_AFTER / 2).await;
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     let _new = connect(&scene, token, 1).await;
     advance(&scene, REMOVE_AFTER / 2).await;
     assert_eq!(names(&scene), ["pod-1"]);
@@ -204,7 +204,7 @@ async fn restarts_do_not_postpone_the_removal_of_an_agent_that_left_during_a_cra
 
 #[tokio::test]
 async fn a_revoked_agent_is_removed_only_if_its_token_is_revoked_too() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let (old, new) = (token(&scene).await, token(&scene).await);
     let _agents = (connect(&scene, old, 0).await, connect(&scene, new, 1).await);
     scene.engine.revoke_agent(by(), "pod-0").await.unwrap();
@@ -218,7 +218,7 @@ async fn a_revoked_agent_is_removed_only_if_its_token_is_revoked_too() {
 
 #[tokio::test]
 async fn clock_skew_is_one_incident_across_reconnections_and_restarts() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     let token = token(&scene).await;
     let agent = connect(&scene, token, 0).await;
@@ -233,19 +233,19 @@ async fn clock_skew_is_one_incident_across_reconnections_and_restarts() {
     disconnect(&scene, &agent).await;
     let _agent = connect(&scene, token, 0).await;
     advance(&scene, secs(120)).await;
-    let scene = scene.killed(secs(600)).await;
+    let scene = scene.crash_and_restart(secs(600)).await;
     tick(&scene).await;
     let agent = connect(&scene, token, 0).await;
     report_clock(&scene, &agent, Reading::Skewed(-9_000)).await;
-    assert_eq!(scene.told(), ["system.opened"]);
+    assert_eq!(scene.notifications(), ["system.opened"]);
 
     report_clock(&scene, &agent, Reading::InSync).await;
-    assert_eq!(scene.told(), ["system.opened", "system.resolved"]);
+    assert_eq!(scene.notifications(), ["system.opened", "system.resolved"]);
 }
 
 #[tokio::test]
 async fn clock_skew_is_resolved_when_the_agent_is_gone() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let agent = connect(&scene, token(&scene).await, 0).await;
     report_clock(&scene, &agent, Reading::Skewed(9_000)).await;
     disconnect(&scene, &agent).await;

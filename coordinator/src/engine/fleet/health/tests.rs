@@ -15,7 +15,7 @@ use vigilmon_common::session::assignment::{Reject, RejectWhy};
 
 use super::*;
 use crate::engine::fleet::{self, Failure};
-use crate::engine::testkit::{Scene, by, every, secs, token_of};
+use crate::engine::testkit::{Fixture, by, every, secs, token_of};
 use crate::engine::{Arrival, Handle, SESSION_QUEUE, ToAgent};
 use crate::notify::Channels;
 
@@ -31,7 +31,7 @@ struct Agent {
 }
 
 struct World {
-    scene: Scene,
+    scene: Fixture,
     /// The connected agents, by region.
     agents: BTreeMap<&'static str, Agent>,
 }
@@ -44,7 +44,7 @@ impl World {
     /// `acme` is untrusted, `team` is trusted, and `idle` never has a monitor.
     async fn start() -> Self {
         let mut world = Self {
-            scene: Scene::start().await,
+            scene: Fixture::start().await,
             agents: BTreeMap::new(),
         };
         for (n, name) in (1..).zip(["acme", "team", "idle"]) {
@@ -105,7 +105,7 @@ impl World {
 
     async fn restart(self) -> Self {
         let mut world = Self {
-            scene: self.scene.again(secs(5)).await,
+            scene: self.scene.restart(secs(5)).await,
             agents: BTreeMap::new(),
         };
         for (name, agent) in self.agents {
@@ -439,8 +439,8 @@ async fn each_project_lists_its_own_heartbeats_after_a_coordinator_downtime() {
         world.scene.ping(job.unwrap().id, Signal::Success).await;
     }
     world.scene.pass(secs(20)).await;
-    world.scene = world.scene.killed(secs(300)).await;
-    world.scene.run_out().await;
+    world.scene = world.scene.crash_and_restart(secs(300)).await;
+    world.scene.fire_deadline().await;
     for project in ["default", "acme"] {
         let is_listed = || !world.open(project).is_empty();
         world

@@ -14,13 +14,13 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::silence::SilenceDraft;
 
-use crate::engine::testkit::{Scene, by, secs};
+use crate::engine::testkit::{Fixture, by, secs};
 use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
 
 const MONITORS: [&str; 3] = ["api", "db", "web"];
 
 struct World {
-    scene: Scene,
+    scene: Fixture,
     token: TokenId,
     agent: AgentId,
     inbox: mpsc::Receiver<ToAgent>,
@@ -32,7 +32,7 @@ fn region(name: &str) -> Region {
 
 impl World {
     async fn start() -> Self {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         scene.channel("ops").await;
         let engine = &scene.engine;
         for name in ["b", "c"] {
@@ -55,7 +55,7 @@ impl World {
         Self::connect(scene, token).await
     }
 
-    async fn connect(scene: Scene, token: TokenId) -> Self {
+    async fn connect(scene: Fixture, token: TokenId) -> Self {
         let arrival = Arrival {
             token,
             name: Name::parse("a-1").unwrap(),
@@ -79,7 +79,7 @@ impl World {
     }
 
     async fn restart(self) -> Self {
-        Self::connect(self.scene.again(secs(5)).await, self.token).await
+        Self::connect(self.scene.restart(secs(5)).await, self.token).await
     }
 
     /// Two minutes pass, in which the agent reports these monitors as down and the others as up.

@@ -3,12 +3,12 @@
 use vigilmon_common::heartbeat::GAP_MAX;
 
 use super::*;
-use crate::engine::testkit::{Scene, every, secs};
+use crate::engine::testkit::{Fixture, every, secs};
 use crate::store::Change;
 
 #[tokio::test(start_paused = true)]
-async fn telling_so_many_that_it_takes_long_is_no_downtime_of_its_own() {
-    let scene = Scene::start().await;
+async fn slowly_applying_a_downtime_does_not_count_as_another_downtime() {
+    let scene = Fixture::start().await;
     for n in 0..2100 {
         let job = scene.create(&format!("job-{n}"), every(600)).await;
         scene.ping(job, Signal::Success).await;
@@ -33,15 +33,15 @@ async fn telling_so_many_that_it_takes_long_is_no_downtime_of_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kill_after_the_clock_was_set_back_does_not_set_everything_back_again() {
-    let scene = Scene::start().await;
+async fn a_backward_clock_step_is_not_applied_again_after_a_crash() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(600)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(10)).await;
     scene.clock.step(-3_600_000);
     scene.pass(secs(5)).await;
     scene.ping(job, Signal::Success).await;
-    let scene = scene.killed(secs(2)).await;
+    let scene = scene.crash_and_restart(secs(2)).await;
     scene.pass(secs(500)).await;
     let opened = scene.engine.incidents(false);
     assert!(opened.is_empty(), "{opened:?}");
@@ -49,8 +49,8 @@ async fn a_kill_after_the_clock_was_set_back_does_not_set_everything_back_again(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_ping_read_before_the_clock_was_set_back_is_not_of_the_future() {
-    let scene = Scene::start().await;
+async fn a_ping_read_before_a_backward_clock_step_has_no_future_timestamp() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(10)).await;
@@ -61,38 +61,40 @@ async fn a_ping_read_before_the_clock_was_set_back_is_not_of_the_future() {
     assert_eq!(last.at, scene.now());
     scene.pass(secs(60)).await;
     assert!(scene.engine.incidents(true).is_empty());
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert_eq!(scene.engine.incidents(true).len(), 1);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kill_right_after_a_pause_leaves_nobody_listed() {
-    let scene = Scene::start().await;
+async fn a_crash_right_after_a_pause_leaves_no_heartbeat_listed() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(20)).await;
-    let scene = scene.killed(secs(300)).await;
-    scene.run_out().await;
-    let listed = |scene: &Scene| !scene.engine.incidents(true).is_empty();
+    let scene = scene.crash_and_restart(secs(300)).await;
+    scene.fire_deadline().await;
+    let listed = |scene: &Fixture| !scene.engine.incidents(true).is_empty();
     scene.until("it is listed", || listed(&scene)).await;
     // What the fleet commits of a pause; the owner of heartbeats never learns of it.
     let state = scene.stores.state.load().await.unwrap();
     let mut paused = state.heartbeats[&job].clone();
     paused.paused = true;
     paused.version += 1;
-    scene.state.ends(crate::engine::testkit::Ends::Now);
+    scene
+        .state
+        .crash_at(crate::engine::testkit::CrashPoint::Now);
     let pause = Change::PutHeartbeat(Box::new(paused));
     scene.stores.state.commit(vec![pause]).await.unwrap();
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     assert_eq!(scene.status(job).await, HeartbeatStatus::Paused);
     scene.until("it is over", || !listed(&scene)).await;
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_the_servers_close_nothing_fires_and_the_downtime_begins_there() {
-    let scene = Scene::start().await;
+async fn closing_the_servers_suspends_deadlines_and_starts_the_downtime() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(57)).await;
@@ -100,25 +102,25 @@ async fn while_the_servers_close_nothing_fires_and_the_downtime_begins_there() {
     scene.engine.intake().close();
     scene.pass(secs(4)).await;
     assert!(scene.engine.incidents(false).is_empty());
-    let scene = scene.again_closed(secs(4)).await;
+    let scene = scene.restart_closed(secs(4)).await;
     let mark = scene.stores.state.load().await.unwrap().alive;
     assert_eq!(mark, Some(since));
     scene.engine.intake().open();
     scene.settle().await;
     scene.pass(secs(3)).await;
     assert!(scene.engine.incidents(false).is_empty());
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert_eq!(scene.engine.incidents(true).len(), 1);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn until_the_servers_open_nothing_fires_and_the_downtime_goes_on() {
-    let scene = Scene::start().await;
+async fn downtime_continues_and_no_deadline_fires_until_the_servers_open() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(50)).await;
-    let scene = scene.again_closed(secs(5)).await;
+    let scene = scene.restart_closed(secs(5)).await;
     scene.pass(secs(25)).await;
     assert!(scene.engine.incidents(false).is_empty());
     scene.engine.intake().open();
@@ -128,21 +130,21 @@ async fn until_the_servers_open_nothing_fires_and_the_downtime_goes_on() {
         scene.engine.incidents(false).is_empty(),
         "moved by the whole of it"
     );
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert_eq!(scene.engine.incidents(true).len(), 1);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clock_set_back_while_the_servers_are_closed_is_told_once() {
-    let scene = Scene::start().await;
+async fn a_backward_clock_step_while_the_servers_are_closed_is_applied_once() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(600)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(10)).await;
-    let scene = scene.again_closed(secs(1)).await;
+    let scene = scene.restart_closed(secs(1)).await;
     scene.clock.step(-3_600_000);
     scene.pass(secs(2)).await;
-    let scene = scene.again_closed(secs(1)).await;
+    let scene = scene.restart_closed(secs(1)).await;
     scene.engine.intake().open();
     scene.settle().await;
     scene.pass(secs(590)).await;

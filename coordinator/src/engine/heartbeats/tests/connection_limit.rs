@@ -4,7 +4,7 @@ use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::incident::{Incident, Subject};
 
 use super::*;
-use crate::engine::testkit::{Scene, every, secs};
+use crate::engine::testkit::{Fixture, every, secs};
 
 fn affected(incident: &Incident) -> Vec<String> {
     match &incident.subject {
@@ -15,7 +15,7 @@ fn affected(incident: &Incident) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn while_the_connection_limit_is_reached_no_deadline_fires_and_waiting_pings_come_first() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let waits = scene.create("waits", every(60)).await;
     let silent = scene.create("silent", every(60)).await;
     for job in [waits, silent] {
@@ -41,7 +41,7 @@ async fn while_the_connection_limit_is_reached_no_deadline_fires_and_waiting_pin
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_limit_that_is_reached_for_longer_moves_deadlines() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(50)).await;
@@ -58,8 +58,8 @@ async fn a_connection_limit_that_is_reached_for_longer_moves_deadlines() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_due_while_the_connection_limit_stays_reached_is_told_of_at_once() {
-    let scene = Scene::start().await;
+async fn heartbeats_due_during_a_long_period_at_the_connection_limit_are_reported_immediately() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     let first = scene.create("first", every(60)).await;
     let second = scene.create("second", every(120)).await;
@@ -103,26 +103,26 @@ async fn who_is_due_while_the_connection_limit_stays_reached_is_told_of_at_once(
         .await;
     let unobserved = scene.engine.heartbeat_views(Some(vec![first])).await;
     assert!(unobserved.unwrap()[&first].unobserved.is_some());
-    assert_eq!(scene.told(), ["system.opened"], "told once");
+    assert_eq!(scene.notifications(), ["system.opened"], "told once");
     scene.ping(first, Signal::Success).await;
     scene.pass(secs(2)).await;
     scene
         .until("all is well", || scene.engine.incidents(true).is_empty())
         .await;
-    assert_eq!(scene.told(), ["system.opened", "system.resolved"]);
+    assert_eq!(scene.notifications(), ["system.opened", "system.resolved"]);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_while_the_connection_limit_is_reached_leaves_a_mark_of_before() {
-    let scene = Scene::start().await;
+async fn a_shutdown_at_the_connection_limit_stores_the_earlier_liveness_mark() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(40)).await;
     let _reached = scene.engine.intake().limit_reached();
     scene.pass(secs(15)).await;
     scene.engine.intake().close();
-    let scene = scene.again(secs(10)).await;
+    let scene = scene.restart(secs(10)).await;
     let mark = scene.stores.state.load().await.unwrap().alive.unwrap();
     assert!(mark >= scene.now() - secs(1), "marked anew: {mark:?}");
     // Moved by all of it.
@@ -137,7 +137,7 @@ async fn a_stop_while_the_connection_limit_is_reached_leaves_a_mark_of_before() 
 async fn after_a_short_stall_waiting_pings_are_read_before_a_deadline_fires() {
     // With a grace, the stall begins when the ping is late already and could still be in time.
     for (stall, grace) in [(1, 0), (3, 0), (3, 1)] {
-        let scene = Scene::start().await;
+        let scene = Fixture::start().await;
         let draft = HeartbeatDraft {
             grace: Some(secs(grace)),
             ..every(60)

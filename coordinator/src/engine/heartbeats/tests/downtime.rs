@@ -6,9 +6,9 @@ use std::sync::Arc;
 use vigilmon_common::incident::{Incident, Subject};
 
 use super::*;
-use crate::engine::testkit::{Scene, by, every, secs};
+use crate::engine::testkit::{Fixture, by, every, secs};
 
-fn own_downtime(scene: &Scene) -> Option<Arc<Incident>> {
+fn own_downtime(scene: &Fixture) -> Option<Arc<Incident>> {
     let mut all = scene.engine.incidents(true);
     all.retain(|one| one.reason.code == ReasonCode::OwnDowntime);
     assert!(all.len() <= 1, "one at a time");
@@ -23,15 +23,15 @@ fn affected(incident: &Incident) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_due_while_we_were_down_is_listed_and_alarms_nobody() {
-    let scene = Scene::start().await;
+async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     let job = scene.create("nightly", every(60)).await;
     scene.create("other", every(3600)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(20)).await;
-    let scene = scene.killed(secs(300)).await;
-    scene.run_out().await;
+    let scene = scene.crash_and_restart(secs(300)).await;
+    scene.fire_deadline().await;
     scene
         .until("it is listed", || own_downtime(&scene).is_some())
         .await;
@@ -46,9 +46,9 @@ async fn what_was_due_while_we_were_down_is_listed_and_alarms_nobody() {
         incident.reason.text
     );
     assert_eq!(scene.engine.incidents(true).len(), 1, "no alarm beside it");
-    assert_eq!(scene.told(), ["system.opened"]);
+    assert_eq!(scene.notifications(), ["system.opened"]);
 
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert_eq!(own_downtime(&scene).unwrap().id, incident.id);
     scene.ping(job, Signal::Success).await;
     scene.settle().await;
@@ -63,8 +63,8 @@ async fn what_was_due_while_we_were_down_is_listed_and_alarms_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_joins_later_is_added_without_another_message() {
-    let scene = Scene::start().await;
+async fn later_heartbeats_are_listed_without_another_notification() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     let first = scene.create("first", every(60)).await;
     let second = scene.create("second", every(90)).await;
@@ -73,8 +73,8 @@ async fn who_joins_later_is_added_without_another_message() {
     }
     scene.pass(secs(30)).await;
     // The downtime lies in the second half of both allowances, and ends before the second is due.
-    let scene = scene.killed(secs(45)).await;
-    scene.run_out().await;
+    let scene = scene.crash_and_restart(secs(45)).await;
+    scene.fire_deadline().await;
     scene
         .until("the first is listed", || own_downtime(&scene).is_some())
         .await;
@@ -87,7 +87,7 @@ async fn who_joins_later_is_added_without_another_message() {
         })
         .await;
     assert_eq!(own_downtime(&scene).unwrap().id, incident.id);
-    assert_eq!(scene.told(), ["system.opened"]);
+    assert_eq!(scene.notifications(), ["system.opened"]);
     let stored = scene.stores.state.load().await.unwrap();
     assert_eq!(
         affected(&stored.incidents[&incident.id]),
@@ -108,25 +108,25 @@ async fn who_joins_later_is_added_without_another_message() {
     scene
         .until("both left", || own_downtime(&scene).is_none())
         .await;
-    assert_eq!(scene.told(), ["system.opened", "system.resolved"]);
+    assert_eq!(scene.notifications(), ["system.opened", "system.resolved"]);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_closed_by_hand_opens_again_only_for_who_joins_later() {
-    let scene = Scene::start().await;
+async fn a_manually_resolved_incident_reopens_only_for_newly_affected_heartbeats() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(20)).await;
-    let scene = scene.killed(secs(300)).await;
-    scene.run_out().await;
+    let scene = scene.crash_and_restart(secs(300)).await;
+    scene.fire_deadline().await;
     scene
         .until("it is listed", || own_downtime(&scene).is_some())
         .await;
     let id = own_downtime(&scene).unwrap().id;
     scene.pass(secs(1)).await;
     scene.engine.resolve(by(), id, true).await.unwrap();
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert!(scene.engine.answers().await);
     assert!(own_downtime(&scene).is_none());
     scene.stop().await;
@@ -134,15 +134,15 @@ async fn one_closed_by_hand_opens_again_only_for_who_joins_later() {
 
 #[tokio::test(start_paused = true)]
 async fn a_short_restart_moves_the_deadline_by_its_length() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(50)).await;
-    let scene = scene.again(secs(20)).await;
+    let scene = scene.restart(secs(20)).await;
     assert!(scene.engine.incidents(false).is_empty());
     scene.pass(secs(10)).await;
     assert!(scene.engine.incidents(false).is_empty());
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert_eq!(
         scene.only_incident().reason.code,
         ReasonCode::HeartbeatMissed
@@ -151,8 +151,8 @@ async fn a_short_restart_moves_the_deadline_by_its_length() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clock_set_forward_alarms_nobody_and_one_set_back_keeps_periods() {
-    let scene = Scene::start().await;
+async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_periods() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(10)).await;
@@ -174,7 +174,7 @@ async fn a_clock_set_forward_alarms_nobody_and_one_set_back_keeps_periods() {
     scene.clock.step(-3_600_000);
     scene.pass(secs(50)).await;
     assert!(scene.engine.incidents(true).is_empty());
-    scene.run_out().await;
+    scene.fire_deadline().await;
     let open = scene.engine.incidents(true);
     assert_eq!(open.len(), 1, "a period waits no longer for the clock");
     assert_eq!(open[0].reason.code, ReasonCode::HeartbeatMissed);
@@ -182,16 +182,16 @@ async fn a_clock_set_forward_alarms_nobody_and_one_set_back_keeps_periods() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn however_many_are_listed_there_is_one_message_that_counts_them() {
-    let scene = Scene::start().await;
+async fn one_notification_counts_all_listed_heartbeats() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     for n in 0..1500 {
         let job = scene.create(&format!("job-{n}"), every(60)).await;
         scene.ping(job, Signal::Success).await;
     }
     scene.pass(secs(20)).await;
-    let scene = scene.killed(secs(300)).await;
-    scene.run_out().await;
+    let scene = scene.crash_and_restart(secs(300)).await;
+    scene.fire_deadline().await;
     scene
         .until("all are listed", || own_downtime(&scene).is_some())
         .await;

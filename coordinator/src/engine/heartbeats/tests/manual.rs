@@ -7,7 +7,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::notify::route::RouteDraft;
 
 use super::*;
-use crate::engine::testkit::{Scene, by, every, secs, token_of};
+use crate::engine::testkit::{Fixture, by, every, secs, token_of};
 use crate::engine::{
     Actor, CREATED_BY, CREATED_BY_SLUG_MAX, CommandError, OVERLAP_MAX, Object, PingTarget,
 };
@@ -22,8 +22,8 @@ fn named(name: &str) -> HeartbeatDraft {
 }
 
 #[tokio::test(start_paused = true)]
-async fn monitors_and_heartbeats_share_one_name_space() {
-    let scene = Scene::start().await;
+async fn monitors_and_heartbeats_share_one_namespace() {
+    let scene = Fixture::start().await;
     let region = Region::parse("us-east").unwrap();
     scene.engine.add_region(by(), region).await.unwrap();
     let monitor = |name: &str| MonitorDraft {
@@ -67,7 +67,7 @@ async fn monitors_and_heartbeats_share_one_name_space() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rename_keeps_everything_but_the_name() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(30)).await;
@@ -95,8 +95,8 @@ async fn a_rename_keeps_everything_but_the_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pause_closes_what_is_open_and_a_resumption_counts_anew() {
-    let scene = Scene::start().await;
+async fn pausing_resolves_the_incident_and_resuming_restarts_the_deadline() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(62)).await;
@@ -116,7 +116,7 @@ async fn a_pause_closes_what_is_open_and_a_resumption_counts_anew() {
         HeartbeatStatus::Paused,
         "only recorded"
     );
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert_eq!(scene.status(job).await, HeartbeatStatus::Paused);
     scene
         .engine
@@ -125,7 +125,7 @@ async fn a_pause_closes_what_is_open_and_a_resumption_counts_anew() {
         .unwrap();
     scene.pass(secs(60)).await;
     assert!(scene.engine.incidents(true).is_empty());
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert_eq!(scene.engine.incidents(true).len(), 1);
     let audit = scene
         .stores
@@ -143,8 +143,8 @@ async fn a_pause_closes_what_is_open_and_a_resumption_counts_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_incident_is_taken_and_closed_by_hand_only_by_force() {
-    let scene = Scene::start().await;
+async fn an_incident_can_be_acknowledged_but_resolving_it_requires_force() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
@@ -180,8 +180,8 @@ async fn an_incident_is_taken_and_closed_by_hand_only_by_force() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replaced_token_counts_for_a_while_and_is_not_dropped_by_a_further_rotation() {
-    let scene = Scene::start().await;
+async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation() {
+    let scene = Fixture::start().await;
     let id = scene.create("nightly", every(60)).await;
     let target = Some(PingTarget {
         id,
@@ -215,14 +215,14 @@ async fn a_replaced_token_counts_for_a_while_and_is_not_dropped_by_a_further_rot
     assert_eq!(stored.tokens.len(), 1);
     let long = rotate("sixth", Some(OVERLAP_MAX + secs(1))).await;
     assert!(matches!(long.unwrap_err(), CommandError::Invalid(_)));
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert_eq!(scene.engine.find_ping("fifth"), target);
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_who_ask_for_the_first_key_at_once_hear_the_same() {
-    let scene = Scene::start().await;
+async fn concurrent_requests_for_the_first_ping_key_get_the_same_key() {
+    let scene = Fixture::start().await;
     let ask = |text: &str| {
         let key = PingKeyRecord {
             digest: token::digest(text),
@@ -239,8 +239,8 @@ async fn all_who_ask_for_the_first_key_at_once_hear_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pings_by_slug_make_only_so_many_heartbeats() {
-    let scene = Scene::start().await;
+async fn slug_pings_create_a_limited_number_of_heartbeats() {
+    let scene = Fixture::start().await;
     let (label, value) = CREATED_BY;
     let create = async |by: Actor, n: usize| {
         let mut draft = every(60);
@@ -267,8 +267,8 @@ async fn pings_by_slug_make_only_so_many_heartbeats() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn routes_and_notify_know_heartbeats_and_hold_their_channels() {
-    let scene = Scene::start().await;
+async fn routes_and_notify_apply_to_heartbeats_and_prevent_channel_removal() {
+    let scene = Fixture::start().await;
     let ops = scene.channel("ops").await;
     scene.channel("dev").await;
     let own = scene.channel("own").await;

@@ -16,13 +16,13 @@ use vigilmon_common::incident::Resolution;
 use vigilmon_common::outcome::ReasonCode;
 
 use super::PingRefusal;
-use crate::engine::testkit::{Scene, every, secs};
+use crate::engine::testkit::{Fixture, every, secs};
 
 const MILLI: Duration = Duration::from_millis(1);
 
 #[tokio::test(start_paused = true)]
-async fn a_missed_ping_opens_one_incident_and_tells_each_channel_once() {
-    let scene = Scene::start().await;
+async fn a_missed_ping_opens_one_incident_and_notifies_each_channel_once() {
+    let scene = Fixture::start().await;
     scene.channel("ops").await;
     scene.channel("dev").await;
     let job = scene.create("nightly", every(60)).await;
@@ -37,23 +37,26 @@ async fn a_missed_ping_opens_one_incident_and_tells_each_channel_once() {
         scene.engine.incidents(false).is_empty(),
         "the deadline itself is in time"
     );
-    scene.run_out().await;
+    scene.fire_deadline().await;
     let open = scene.only_incident();
     assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
-    assert_eq!(scene.told(), ["incident.opened", "incident.opened"]);
+    assert_eq!(
+        scene.notifications(),
+        ["incident.opened", "incident.opened"]
+    );
     assert_eq!(scene.status(job).await, HeartbeatStatus::Down);
     let statuses = scene.engine.heartbeat_statuses().read()[&job].status;
     assert_eq!(statuses, HeartbeatStatus::Down);
 
     scene.pass(secs(600)).await;
-    assert_eq!(scene.told().len(), 2, "once is enough");
+    assert_eq!(scene.notifications().len(), 2, "once is enough");
     let at = scene.now();
     scene.ping(job, Signal::Success).await;
     let closed = scene.only_incident();
     assert_eq!(closed.resolution, Some(Resolution::Recovered));
     assert_eq!(closed.ended_at, Some(at));
     assert_eq!(
-        scene.told()[2..],
+        scene.notifications()[2..],
         ["incident.resolved", "incident.resolved"]
     );
     let metrics = scene.engine.render_metrics().await.unwrap();
@@ -65,8 +68,8 @@ async fn a_missed_ping_opens_one_incident_and_tells_each_channel_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_ping_in_the_very_millisecond_of_its_deadline_alarms_nobody() {
-    let scene = Scene::start().await;
+async fn a_ping_exactly_at_its_deadline_does_not_alert() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(60)).await;
@@ -78,7 +81,7 @@ async fn a_ping_in_the_very_millisecond_of_its_deadline_alarms_nobody() {
 
 #[tokio::test(start_paused = true)]
 async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(60)).await;
@@ -108,12 +111,12 @@ async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
 
 #[tokio::test(start_paused = true)]
 async fn a_ping_read_after_a_deadline_may_fire_does_not_hold_it() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(60)).await;
     let in_time = scene.engine.begin_ping(job);
-    scene.run_out().await;
+    scene.fire_deadline().await;
     assert!(scene.engine.incidents(false).is_empty());
     scene.clock.advance(MILLI);
     let in_flight = scene.engine.begin_ping(job);
@@ -126,8 +129,8 @@ async fn a_ping_read_after_a_deadline_may_fire_does_not_hold_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_that_fails_opens_at_once_and_a_run_that_takes_too_long_too() {
-    let scene = Scene::start().await;
+async fn a_failed_or_overlong_run_opens_an_incident_immediately() {
+    let scene = Fixture::start().await;
     let mut draft = every(3600);
     draft.max_run = Some(secs(30));
     let job = scene.create("nightly", draft).await;
@@ -145,8 +148,8 @@ async fn a_job_that_fails_opens_at_once_and_a_run_that_takes_too_long_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_stored_and_nobody_wakes_while_there_is_no_heartbeat() {
-    let scene = Scene::start().await;
+async fn the_owner_is_idle_and_stores_nothing_without_heartbeats() {
+    let scene = Fixture::start().await;
     let before = scene.commits().await;
     tokio::time::sleep(secs(3600)).await;
     assert_eq!(scene.commits().await, before);
@@ -158,8 +161,8 @@ async fn nothing_is_stored_and_nobody_wakes_while_there_is_no_heartbeat() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_pings_than_may_wait_are_refused() {
-    let scene = Scene::start().await;
+async fn pings_are_rejected_when_the_mailbox_is_full() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     let mut waiting = Vec::new();
     let mut refused = 0;

@@ -5,15 +5,15 @@ use vigilmon_common::heartbeat::{BODIES_KEPT, RUNS_MAX, STORED_A_SECOND, Signal,
 use vigilmon_common::id::MonitorId;
 
 use super::*;
-use crate::engine::testkit::{Scene, by, every, request, secs};
+use crate::engine::testkit::{Fixture, by, every, request, secs};
 use crate::store::DataDir;
 
-async fn view(scene: &Scene, job: MonitorId) -> View {
+async fn view(scene: &Fixture, job: MonitorId) -> View {
     let mut views = scene.engine.heartbeat_views(Some(vec![job])).await.unwrap();
     views.remove(&job).unwrap()
 }
 
-async fn with_body(scene: &Scene, job: MonitorId, body: &'static str) {
+async fn with_body(scene: &Fixture, job: MonitorId, body: &'static str) {
     let in_flight = scene.engine.begin_ping(job);
     let mut ping = request(Signal::Log);
     ping.body = Some(Bytes::from_static(body.as_bytes()));
@@ -22,8 +22,8 @@ async fn with_body(scene: &Scene, job: MonitorId, body: &'static str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pings_faster_than_they_are_stored_one_by_one_are_counted() {
-    let scene = Scene::start().await;
+async fn pings_above_the_storage_rate_are_aggregated_and_counted() {
+    let scene = Fixture::start().await;
     let job = scene.create("busy", every(60)).await;
     let burst = (0..250).map(|_| scene.ping(job, Signal::Success));
     futures_util::future::join_all(burst).await;
@@ -40,7 +40,7 @@ async fn pings_faster_than_they_are_stored_one_by_one_are_counted() {
 }
 
 /// Groups of pings, each with runs of their own, in one second of the clock.
-async fn groups(scene: &Scene, job: MonitorId) {
+async fn groups(scene: &Fixture, job: MonitorId) {
     for group in 0..GROUPS {
         let burst = (0..GROUP).map(|n| {
             let signals = [Signal::Start, Signal::Success, Signal::Exit(0), Signal::Log];
@@ -58,10 +58,10 @@ const GROUPS: usize = 40;
 const GROUP: usize = 60;
 
 #[tokio::test]
-async fn a_second_has_so_many_rows_on_the_disk_and_a_kill_changes_nothing() {
+async fn stored_pings_per_second_are_limited_and_survive_a_crash() {
     let folder = tempfile::tempdir().unwrap();
     let data = DataDir::open(folder.path()).unwrap();
-    let scene = Scene::start_on(&data).await;
+    let scene = Fixture::start_on(&data).await;
     let mut draft = every(60);
     draft.max_run = Some(secs(30));
     let job = scene.create("busy", draft).await;
@@ -83,7 +83,7 @@ async fn a_second_has_so_many_rows_on_the_disk_and_a_kill_changes_nothing() {
     let logged = logged.unwrap().len();
     assert!(logged <= usize::try_from(accepted).unwrap() + 4 * (GROUPS + 1));
 
-    let scene = scene.killed_on(&data).await;
+    let scene = scene.crash_and_restart_on(&data).await;
     assert_eq!(view(&scene, job).await, before);
     assert_eq!(scene.engine.pings(job, 1000).await.unwrap(), rows);
     scene.ping(job, Signal::Success).await;
@@ -93,12 +93,12 @@ async fn a_second_has_so_many_rows_on_the_disk_and_a_kill_changes_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn the_bodies_of_the_last_ten_pings_are_kept_over_a_restart() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(3600)).await;
     for _ in 0..BODIES_KEPT + 2 {
         with_body(&scene, job, "rows: 7").await;
     }
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     with_body(&scene, job, "rows: 8").await;
     let body = async |n| scene.engine.ping_body(job, n).await.unwrap();
     assert_eq!(body(3).await, None);
@@ -109,15 +109,15 @@ async fn the_bodies_of_the_last_ten_pings_are_kept_over_a_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_all_bodies_take_too_much_the_oldest_goes_and_is_counted_also_after_a_kill() {
-    let body = async |scene: &Scene, job, n| scene.engine.ping_body(job, n).await.unwrap();
-    let dropped = async |scene: &Scene| {
+async fn the_oldest_body_is_evicted_and_counted_at_the_size_limit_even_after_a_crash() {
+    let body = async |scene: &Fixture, job, n| scene.engine.ping_body(job, n).await.unwrap();
+    let dropped = async |scene: &Fixture| {
         let metrics = scene.engine.render_metrics().await.unwrap();
         let name = "vigilmon_heartbeat_bodies_dropped_total ";
         let line = metrics.lines().find_map(|line| line.strip_prefix(name));
         line.unwrap().to_owned()
     };
-    let scene = Scene::start_with_room(20).await;
+    let scene = Fixture::start_with_body_limit(20).await;
     let nightly = scene.create("nightly", every(3600)).await;
     let hourly = scene.create("hourly", every(3600)).await;
     with_body(&scene, nightly, "rows: 1").await;
@@ -132,14 +132,14 @@ async fn when_all_bodies_take_too_much_the_oldest_goes_and_is_counted_also_after
     assert_eq!(body(&scene, hourly, 2).await.unwrap(), "rows: 3");
     assert_eq!(dropped(&scene).await, "1");
 
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     assert_eq!(dropped(&scene).await, "0", "what is gone does not go again");
     with_body(&scene, nightly, "rows: 4").await;
     assert_eq!(body(&scene, hourly, 1).await, None);
     assert_eq!(body(&scene, hourly, 2).await.unwrap(), "rows: 3");
     assert_eq!(body(&scene, nightly, 2).await.unwrap(), "rows: 4");
     assert_eq!(dropped(&scene).await, "1");
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     with_body(&scene, nightly, "rows: 5").await;
     assert_eq!(body(&scene, hourly, 2).await, None);
     assert_eq!(dropped(&scene).await, "1");
@@ -147,8 +147,8 @@ async fn when_all_bodies_take_too_much_the_oldest_goes_and_is_counted_also_after
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_removed_heartbeat_takes_its_pings_along() {
-    let scene = Scene::start().await;
+async fn removing_a_heartbeat_deletes_its_pings() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     with_body(&scene, job, "rows: 7").await;
     let in_flight = scene.engine.begin_ping(job);
@@ -168,14 +168,14 @@ async fn a_removed_heartbeat_takes_its_pings_along() {
     let history = &scene.stores.history;
     assert_eq!(history.ping_body(seq).await.unwrap(), None);
     assert!(scene.engine.heartbeat_statuses().read().is_empty());
-    let scene = scene.killed(secs(1)).await;
+    let scene = scene.crash_and_restart(secs(1)).await;
     assert!(scene.engine.heartbeat("nightly").is_err());
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_board_learns_of_pings_within_a_second() {
-    let scene = Scene::start().await;
+async fn the_status_cache_reflects_pings_within_a_second() {
+    let scene = Fixture::start().await;
     let job = scene.create("nightly", every(60)).await;
     scene.ping(job, Signal::Success).await;
     scene.pass(secs(20)).await;

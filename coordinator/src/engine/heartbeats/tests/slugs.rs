@@ -3,7 +3,7 @@
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::name::Name;
 
-use crate::engine::testkit::{Scene, by, every, secs, token_of};
+use crate::engine::testkit::{Fixture, by, every, secs, token_of};
 use crate::engine::{CommandError, SlugRefusal};
 use crate::store::{Change, PingKeyRecord};
 use crate::token;
@@ -16,8 +16,8 @@ fn named(name: &str) -> HeartbeatDraft {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slugs_need_the_key_and_lead_to_one_heartbeat() {
-    let scene = Scene::start().await;
+async fn slugs_require_the_ping_key_and_resolve_to_one_heartbeat() {
+    let scene = Fixture::start().await;
     let find = |key: &str, slug: &str| scene.engine.find_slug(key, slug);
     assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
     let key = |text: &str| PingKeyRecord {
@@ -31,15 +31,15 @@ async fn slugs_need_the_key_and_lead_to_one_heartbeat() {
     assert_eq!(find("pk_1", "weekly"), Err(SlugRefusal::Unknown));
     scene.engine.set_ping_key(by(), key("pk_2")).await.unwrap();
     assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     assert_eq!(scene.engine.ping_key(), Some(key("pk_2")));
     scene.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_heartbeat_takes_the_slug_of_another() {
-    let scene = Scene::start().await;
-    let rename = async |scene: &Scene, from: &str, to: &str| {
+    let scene = Fixture::start().await;
+    let rename = async |scene: &Fixture, from: &str, to: &str| {
         let draft = named(to);
         let saved = scene
             .engine
@@ -85,8 +85,8 @@ async fn no_heartbeat_takes_the_slug_of_another() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_that_had_one_slug_before_keep_it_until_one_is_renamed() {
-    let scene = Scene::start().await;
+async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
+    let scene = Fixture::start().await;
     let key = PingKeyRecord {
         digest: token::digest("pk_1"),
         sealed: Vec::new(),
@@ -99,7 +99,7 @@ async fn two_that_had_one_slug_before_keep_it_until_one_is_renamed() {
     stored.spec.name = Name::parse("db.backup").unwrap();
     let before = vec![Change::PutHeartbeat(Box::new(stored))];
     scene.stores.state.commit(before).await.unwrap();
-    let scene = scene.again(secs(1)).await;
+    let scene = scene.restart(secs(1)).await;
     let find = || scene.engine.find_slug("pk_1", "db-backup");
     assert_eq!(find(), Err(SlugRefusal::Ambiguous));
     let update = async |draft: HeartbeatDraft| {

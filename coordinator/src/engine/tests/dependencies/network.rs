@@ -51,7 +51,7 @@ pub(super) struct Network {
     reported: usize,
     held: BTreeSet<u64>,
     failed_last_slot: BTreeMap<MonitorId, bool>,
-    pub(super) scene: Scene,
+    pub(super) scene: Fixture,
     agents: Vec<Agent>,
     /// The monitors whose checks fail, by name.
     pub(super) down: BTreeSet<String>,
@@ -93,7 +93,7 @@ impl Network {
     /// Starts with the channel `ops`, and with all monitors up.
     pub(super) async fn start(drafts: impl IntoIterator<Item = MonitorDraft>) -> Self {
         let mut network = Self {
-            scene: Scene::start().await,
+            scene: Fixture::start().await,
             agents: Vec::new(),
             down: BTreeSet::new(),
             unanswered: BTreeSet::new(),
@@ -130,7 +130,7 @@ impl Network {
 
     /// The coordinator crashes. The agents reconnect a few seconds after its start.
     pub(super) async fn crash(mut self) -> Self {
-        self.scene = self.scene.killed(secs(2)).await;
+        self.scene = self.scene.crash_and_restart(secs(2)).await;
         self.agents.clear();
         self.checks.clear();
         self.feed(Input::SilenceEnded).await;

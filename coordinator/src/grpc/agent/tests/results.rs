@@ -120,7 +120,7 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
 }
 
 #[tokio::test]
-async fn a_backfill_without_its_live_session_is_refused() {
+async fn a_backfill_without_its_live_session_is_rejected() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;

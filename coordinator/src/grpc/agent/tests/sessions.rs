@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_token_that_is_not_good_opens_nothing() {
+async fn an_invalid_token_is_rejected() {
     let house = House::build().await;
     for token in ["vta_guessed", "vtk_of_the_api", ""] {
         let status = house.dial(token).await.err().unwrap();
@@ -12,7 +12,7 @@ async fn a_token_that_is_not_good_opens_nothing() {
 }
 
 #[tokio::test]
-async fn a_token_of_another_region_is_refused_with_the_remedy() {
+async fn a_token_of_another_region_is_rejected_with_a_remedy() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let mut agent = house.dial(&token).await.unwrap();
@@ -23,7 +23,7 @@ async fn a_token_of_another_region_is_refused_with_the_remedy() {
 }
 
 #[tokio::test]
-async fn another_first_message_than_hello_is_refused() {
+async fn the_first_message_must_be_hello() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let mut agent = house.dial(&token).await.unwrap();
@@ -62,7 +62,7 @@ async fn a_revoked_token_closes_its_open_streams() {
 }
 
 #[tokio::test]
-async fn a_newer_process_replaces_the_older_for_good() {
+async fn a_newer_process_permanently_replaces_the_older() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let (mut older, first) = house.agent(&token, "us-east", boot(1)).await;
@@ -75,7 +75,7 @@ async fn a_newer_process_replaces_the_older_for_good() {
 }
 
 #[tokio::test]
-async fn sessions_that_are_let_go_are_acked_first() {
+async fn drained_sessions_acknowledge_results_before_closing() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let monitor = house.monitor(&["us-east"]).await;
@@ -90,7 +90,7 @@ async fn sessions_that_are_let_go_are_acked_first() {
 }
 
 #[tokio::test]
-async fn a_stop_acks_what_came_and_says_goodbye() {
+async fn shutdown_acknowledges_received_results_and_sends_go_away() {
     let house = House::build().await;
     let (_, token) = house.token("us-east").await;
     let monitor = house.monitor(&["us-east"]).await;

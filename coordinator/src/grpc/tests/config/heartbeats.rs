@@ -31,7 +31,7 @@ fn with(heartbeats: Vec<v1::Heartbeat>) -> v1::Configuration {
     configuration
 }
 
-fn stored(scene: &Scene) -> Vec<Arc<Heartbeat>> {
+fn stored(scene: &Fixture) -> Vec<Arc<Heartbeat>> {
     let configuration = scene.engine.configuration();
     configuration.heartbeats.into_values().collect()
 }
@@ -51,8 +51,8 @@ fn said(steps: &[v1::ConfigStep]) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn heartbeats_are_made_once_and_keep_their_tokens() {
-    let scene = Scene::start().await;
+async fn heartbeats_are_created_once_and_keep_their_tokens() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let wanted = || with(vec![heartbeat("nightly"), heartbeat("weekly")]);
     let first = client.apply(apply(wanted())).await.unwrap().into_inner();
@@ -81,8 +81,8 @@ async fn heartbeats_are_made_once_and_keep_their_tokens() {
 }
 
 #[tokio::test]
-async fn exported_heartbeats_show_no_token_and_are_what_there_is() {
-    let scene = Scene::start().await;
+async fn exported_heartbeats_omit_tokens_and_match_the_stored_ones() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let wanted = with(vec![heartbeat("nightly")]);
     client.apply(apply(wanted)).await.unwrap();
@@ -101,7 +101,7 @@ async fn exported_heartbeats_show_no_token_and_are_what_there_is() {
 
 #[tokio::test]
 async fn thousands_of_heartbeats_are_exported_in_parts() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let all = (0..3000).map(|n| {
         let mut one = heartbeat(&format!("job-{n:04}"));
@@ -125,8 +125,8 @@ async fn thousands_of_heartbeats_are_exported_in_parts() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_that_is_wrong_changes_nothing() {
-    let scene = Scene::start().await;
+async fn an_invalid_heartbeat_changes_nothing() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let mut none = heartbeat("none");
     none.spec.as_mut().unwrap().schedule = None;
@@ -141,8 +141,8 @@ async fn a_heartbeat_that_is_wrong_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_plan_does_not_hold_once_a_heartbeat_changed() {
-    let scene = Scene::start().await;
+async fn a_heartbeat_change_invalidates_a_plan() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     client.apply(apply(whole())).await.unwrap();
     let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
@@ -159,8 +159,8 @@ async fn a_plan_does_not_hold_once_a_heartbeat_changed() {
 }
 
 #[tokio::test]
-async fn heartbeats_go_by_their_labels_and_each_step_is_audited() {
-    let scene = Scene::start().await;
+async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
+    let scene = Fixture::start().await;
     let mut client = client(&scene);
     let both = with(vec![heartbeat("nightly"), heartbeat("weekly")]);
     client.apply(apply(both)).await.unwrap();

@@ -11,8 +11,8 @@ use vigilmon_common::public_url::BasePath;
 use vigilmon_common::sign_in::password::{LENGTH_MAX, LENGTH_MIN};
 
 use crate::api::access::account::{Rejection, Rejections};
-use crate::http::GivesWay;
-use crate::http::pages::failed;
+use crate::http::CloseWhenBusy;
+use crate::http::pages::plain_error;
 
 const BUSY_RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -180,7 +180,7 @@ impl<'a> AccountForm<'a> {
             let headers = response.headers_mut();
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
-        response.extensions_mut().insert(GivesWay);
+        response.extensions_mut().insert(CloseWhenBusy);
         response
     }
 
@@ -236,7 +236,7 @@ pub(super) fn message(base: &BasePath, title: &str, text: &str, links: &[Link]) 
 pub(crate) fn render(page: &impl Template) -> Response {
     match page.render() {
         Ok(page) => Html(page).into_response(),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
+        Err(_) => plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     }
 }
 

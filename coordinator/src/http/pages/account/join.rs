@@ -13,7 +13,7 @@ use super::form::{AccountForm, Input, Link, message};
 use super::{code, signed_in};
 use crate::api::access::account::Rejections;
 use crate::http::pages::guard::{sign_in_path, user};
-use crate::http::pages::{Pages, refused, see_other, sign_in};
+use crate::http::pages::{Pages, error_page, see_other, sign_in};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -177,7 +177,7 @@ impl Invitation {
 }
 
 fn invalid_link() -> Response {
-    refused(
+    error_page(
         StatusCode::GONE,
         "This link is not valid",
         "It has expired, has already been used, or was replaced by a newer link.",

@@ -9,8 +9,8 @@ use serde::Deserialize;
 
 use super::form::{AccountForm, Input, Link, message};
 use crate::api::access::account::{LinkRequest, Rejections};
-use crate::http::GivesWay;
-use crate::http::pages::{Pages, refused};
+use crate::http::CloseWhenBusy;
+use crate::http::pages::{Pages, error_page};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -97,11 +97,11 @@ impl LinkPage {
         );
         let back = Link::new("/sign-in", "Back to sign-in");
         let page = message(&pages.base, "Check your email", &text, &[back]);
-        (Extension(GivesWay), page).into_response()
+        (Extension(CloseWhenBusy), page).into_response()
     }
 
     fn not_found(&self) -> Response {
-        refused(
+        error_page(
             StatusCode::NOT_FOUND,
             "Not found",
             self.disabled,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::form::{AccountForm, Input, Link};
 use crate::api::access::account::Rejections;
 use crate::api::{Operator, Viewer};
-use crate::http::pages::{Pages, refused, sign_in};
+use crate::http::pages::{Pages, error_page, sign_in};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -30,7 +30,7 @@ impl FromRequestParts<Pages> for FirstOperator {
             let text = "The first account has already been created.";
             let hint = "To get an account, ask an admin of your project for an invitation. An \
                         operator can run `vigilmon member invite EMAIL --role admin`.";
-            return Err(refused(
+            return Err(error_page(
                 StatusCode::NOT_FOUND,
                 "Setup is complete",
                 text,
@@ -42,7 +42,7 @@ impl FromRequestParts<Pages> for FirstOperator {
             let text = "Only an operator can create the first account.";
             let hint = "Sign in with an admin token of the `default` project, or with a link from \
                         `vigilmon sign-in`.";
-            refused(StatusCode::FORBIDDEN, "Permission denied", text, hint)
+            error_page(StatusCode::FORBIDDEN, "Permission denied", text, hint)
         })
     }
 }

@@ -16,10 +16,10 @@ use super::{AgentToken, HERE, example_region};
 use crate::api::{self, Admin, Object};
 use crate::http::host_of;
 use crate::http::pages::code_spans::CodeSpans;
-use crate::http::pages::form_page::of_fields;
+use crate::http::pages::form_page::field_problems;
 use crate::http::pages::params::Params;
 use crate::http::pages::settings::FormErrors;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 /// The fields are named as in the API request, so that errors appear next to them.
 #[derive(Default, Deserialize)]
@@ -104,7 +104,7 @@ struct TokenPage {
 pub(crate) async fn form(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    wanted: RenderMode,
     headers: HeaderMap,
     params: Params,
 ) -> PageResult {
@@ -121,13 +121,13 @@ pub(crate) async fn form(
     if !wanted.part {
         page.load_defaults(&ctx, &headers).await?;
     }
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn create(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    wanted: RenderMode,
     headers: HeaderMap,
     Form(mut input): Form<Input>,
 ) -> PageResult {
@@ -164,16 +164,16 @@ pub(crate) async fn create(
         }
     }
     let mut page = AddPage::new(&pages, &ctx, input);
-    page.errors = FormErrors(of_fields(error)?);
+    page.errors = FormErrors(field_problems(error)?);
     page.load_defaults(&ctx, &headers).await?;
-    let response = wanted.answer(&page.frame, &page, &page.as_main());
+    let response = wanted.respond(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 
 pub(crate) async fn token(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: Wanted,
+    wanted: RenderMode,
     method: Method,
     Path(id): Path<String>,
 ) -> PageResult {
@@ -204,7 +204,7 @@ pub(crate) async fn token(
             && used_regions.all(|region| region.as_str() != token.region),
         token,
     };
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
 }
 
 impl Instructions {

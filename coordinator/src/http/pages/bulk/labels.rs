@@ -11,7 +11,7 @@ use vigilmon_proto::keys::MONITOR;
 use vigilmon_proto::v1;
 
 use crate::api::{self, ApiError, Editor};
-use crate::http::pages::fields::Given;
+use crate::http::pages::fields::FormValues;
 
 /// The name of the form field, and of the key in [`MONITOR`].
 const FIELD: &str = "labels";
@@ -25,7 +25,11 @@ pub(super) struct LabelEdit {
 impl LabelEdit {
     /// Reads the form. The new labels are validated once, on `sample`, so that a typo is not
     /// reported for every monitor.
-    pub(super) async fn read(ctx: &Editor, values: &Given, sample: MonitorId) -> api::Result<Self> {
+    pub(super) async fn read(
+        ctx: &Editor,
+        values: &FormValues,
+        sample: MonitorId,
+    ) -> api::Result<Self> {
         let (lines, remove) = (values.lines(FIELD), values.lines("remove"));
         let (mut spec, mut problems) = (v1::MonitorSpec::default(), Problems::none());
         if lines.is_empty() && remove.is_empty() {
@@ -81,7 +85,7 @@ pub(super) struct Removable {
     pub(super) is_checked: bool,
 }
 
-pub(super) fn removable(monitors: &[Arc<Monitor>], values: &Given) -> Vec<Removable> {
+pub(super) fn removable(monitors: &[Arc<Monitor>], values: &FormValues) -> Vec<Removable> {
     let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
     for key in monitors.iter().flat_map(|it| it.spec.labels.keys()) {
         *counts.entry(key).or_default() += 1;

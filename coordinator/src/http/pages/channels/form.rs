@@ -19,11 +19,13 @@ use vigilmon_proto::v1;
 use super::{LIST, path};
 use crate::api::channel::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor};
-use crate::http::pages::fields::{Form, Given, Group, Layout, Look, Sent, look, title};
-use crate::http::pages::form_page::{About, Asking, FILL, Link, Stored, submit, version};
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unknown};
+use crate::http::pages::fields::{
+    FieldLayout, Form, FormValues, Group, Layout, SubmittedForm, look, title,
+};
+use crate::http::pages::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
-const MAIN: &[Look] = &[
+const MAIN: &[FieldLayout] = &[
     look("name", "Name").like("on-call").hint(""),
     look("slack.url", "Webhook URL")
         .like("https://hooks.slack.com/services/…")
@@ -39,7 +41,7 @@ const MAIN: &[Look] = &[
         .hint("One email address per line."),
 ];
 
-const ADVANCED: &[Look] = &[
+const ADVANCED: &[FieldLayout] = &[
     look("webhook.secret", "Signing secret")
         .like("whsec_…")
         .hint("Leave empty to generate a secret. It is shown only once."),
@@ -71,7 +73,7 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
     advanced.extend(ADVANCED);
     let groups = [("", main), ("Advanced", advanced)].map(|(title, looks)| Group {
         title,
-        looks: looks.leak(),
+        fields: looks.leak(),
     });
     Layout {
         groups: Vec::from(groups).leak(),
@@ -80,7 +82,7 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
 
 #[derive(Template)]
 #[template(path = "pages/made_secret.html", blocks = ["main"])]
-struct MadeSecretPage {
+struct GeneratedSecretPage {
     frame: Frame,
     path: String,
     name: String,
@@ -112,11 +114,11 @@ fn category(kind: &str) -> Category {
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(kind): Path<String>,
 ) -> Response {
     match kinds().find(|known| *known == kind) {
-        Some(kind) => asking(&pages, &ctx, wanted, kind, None).begin(),
+        Some(kind) => channel_form(&pages, &ctx, wanted, kind, None).initial_response(),
         None => unknown("channel type"),
     }
 }
@@ -125,53 +127,56 @@ pub(crate) async fn new(
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(kind): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
     let Some(kind) = kinds().find(|known| *known == kind) else {
         return Ok(unknown("channel type"));
     };
-    let asking = asking(&pages, &ctx, wanted, kind, None);
-    let mut values = Given::sent(sent);
+    let asking = channel_form(&pages, &ctx, wanted, kind, None);
+    let mut values = FormValues::from_pairs(sent);
     if values.take("do").as_deref() == Some(FILL) {
-        return Ok(asking.answer(&values, &Problems::none()));
+        return Ok(asking.respond(&values, &Problems::none()));
     }
-    take(asking, None, values).await
+    handle_submit(asking, None, values).await
 }
 
 /// The form, filled with a channel's settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let channel = api::channel::find(&ctx, &reference)?;
-    Ok(asking(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel)).begin())
+    Ok(
+        channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel))
+            .initial_response(),
+    )
 }
 
 /// Saves an edit, unless the channel was modified concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
     let channel = api::channel::find(&ctx, &reference)?;
-    let asking = asking(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel));
-    take(asking, Some(channel), Given::sent(sent)).await
+    let asking = channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel));
+    handle_submit(asking, Some(channel), FormValues::from_pairs(sent)).await
 }
 
 /// The form for a new or stored channel.
-fn asking<'a>(
+fn channel_form<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: Wanted,
+    wanted: RenderMode,
     kind: &'static str,
     edited: Option<&Channel>,
-) -> Asking<'a, v1::Channel> {
+) -> FormRequest<'a, v1::Channel> {
     let new = |kind: &str| format!("/new/channel/{kind}");
     let title = |kind| Service::named(kind).map_or_else(|| title(kind), |it| it.title.to_owned());
     let link = |other: &'static str| Link {
@@ -179,10 +184,10 @@ fn asking<'a>(
         group: category(other).title(),
         ..Link::to(new(other), title(other))
     };
-    Asking {
+    FormRequest {
         pages,
         ctx,
-        wanted,
+        render_mode: wanted,
         here: "alerts",
         list: Link::to(LIST, "Channels"),
         can_try: false,
@@ -192,9 +197,9 @@ fn asking<'a>(
             kind,
             layout: &LAYOUT,
         },
-        about: match edited {
-            Some(channel) => About::Edited(stored(channel)),
-            None => About::New {
+        mode: match edited {
+            Some(channel) => FormMode::Edited(stored(channel)),
+            None => FormMode::New {
                 heading: "New channel",
                 form: new(kind),
                 kinds: kinds().map(link).collect(),
@@ -216,10 +221,10 @@ fn stored(channel: &Channel) -> Stored<v1::Channel> {
     }
 }
 
-async fn take(
-    form_request: Asking<'_, v1::Channel>,
+async fn handle_submit(
+    form_request: FormRequest<'_, v1::Channel>,
     edited: Option<Channel>,
-    values: Given,
+    values: FormValues,
 ) -> PageResult {
     // Saving a disabled channel enables it again.
     if edited
@@ -231,8 +236,8 @@ async fn take(
     }
     let mut problems = Problems::none();
     let channel = form_request.read(&values, &mut problems);
-    if problems.is_empty() && form_request.is_late(&values) {
-        return form_request.too_late(values, &channel);
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &channel);
     }
     let named = v1::Channel {
         name: values.one("name").trim().to_owned(),
@@ -264,7 +269,7 @@ async fn take(
 
 /// Redirects to the channel, unless there is a generated secret or a warning to show.
 fn after_save(
-    form_request: &Asking<'_, v1::Channel>,
+    form_request: &FormRequest<'_, v1::Channel>,
     former: Option<&Channel>,
     saved: v1::Channel,
 ) -> Response {
@@ -275,13 +280,15 @@ fn after_save(
         && webhook.secret != MASK
     {
         let (frame, secret) = (frame("Signing secret"), webhook.secret);
-        let page = MadeSecretPage {
+        let page = GeneratedSecretPage {
             frame,
             path,
             name,
             secret,
         };
-        return form_request.wanted.answer(&page.frame, &page, &page.as_main());
+        return form_request
+            .render_mode
+            .respond(&page.frame, &page, &page.as_main());
     }
     let warning = former.and_then(|former| {
         let current = api::channel::find(form_request.ctx, &saved.id).ok()?;
@@ -297,5 +304,7 @@ fn after_save(
         name,
         warning,
     };
-    form_request.wanted.answer(&page.frame, &page, &page.as_main())
+    form_request
+        .render_mode
+        .respond(&page.frame, &page, &page.as_main())
 }

@@ -9,21 +9,21 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
 
 use super::{LIST, Row, path};
 use crate::api::{self, DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
-use crate::http::pages::format::When;
-use crate::http::pages::monitor::actions::Sure;
+use crate::http::pages::format::HtmlTime;
+use crate::http::pages::monitor::actions::ConfirmationForm;
 use crate::http::pages::system_incidents::SystemIncidents;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed, unknown};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed, unknown};
 
 /// The number of delivery attempts shown.
 const ATTEMPTS: usize = 50;
 /// Maximum number of listed objects that refer to the channel.
 const USERS_MAX: usize = 20;
 /// How long to wait for a test notification's first attempt. Below the 10 s request timeout.
-const FIRST_WITHIN: Duration = Duration::from_secs(8);
+const TEST_WAIT: Duration = Duration::from_secs(8);
 
 struct Delivery {
     what: String,
-    at: When,
+    at: HtmlTime,
     attempt: u32,
     result: &'static str,
     details: Vec<String>,
@@ -47,7 +47,7 @@ struct ChannelPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: Wanted,
+    wanted: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
@@ -69,7 +69,7 @@ pub(crate) async fn page(
         deliveries,
     };
     drop(directory);
-    Ok(wanted.answer(&page.frame, &page, &page.as_main()))
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// The labels and values of the settings that are not secrets, such as a recipient.
@@ -96,18 +96,18 @@ async fn deliveries(ctx: &Viewer, channel: &Channel) -> api::Result<Vec<Delivery
         .await?;
     Ok(pending
         .iter()
-        .map(waits)
-        .chain(attempts.iter().map(was_tried))
+        .map(pending_delivery)
+        .chain(attempts.iter().map(attempted_delivery))
         .collect())
 }
 
-fn waits(waiting: &Waiting) -> Delivery {
+fn pending_delivery(waiting: &Waiting) -> Delivery {
     let row = &waiting.row;
     Delivery {
         what: what(&waiting.subject, &row.event),
         at: match row.is_held_by_dependency() {
-            true => When::ago(row.created_at),
-            false => When::until(row.next_at),
+            true => HtmlTime::ago(row.created_at),
+            false => HtmlTime::until(row.next_at),
         },
         attempt: row.attempts,
         result: "waiting",
@@ -118,13 +118,13 @@ fn waits(waiting: &Waiting) -> Delivery {
     }
 }
 
-fn was_tried(record: &DeliveryRecord) -> Delivery {
+fn attempted_delivery(record: &DeliveryRecord) -> Delivery {
     let refusals = record.refusals.iter();
     let refusals = refusals.map(|one| format!("{}: {}", one.receiver, one.detail));
     let detail = Some(record.detail.clone()).filter(|_| record.refusals.is_empty());
     Delivery {
         what: what(&record.subject, &record.event),
-        at: When::at(record.at),
+        at: HtmlTime::at(record.at),
         attempt: record.attempt,
         result: record.result.as_str(),
         details: detail.into_iter().chain(refusals).collect(),
@@ -139,18 +139,18 @@ fn what(subject: &str, event: &str) -> String {
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(confirmation): Form<Sure>,
+    Form(confirmation): Form<ConfirmationForm>,
 ) -> PageResult {
     let id = api::channel::find(&ctx, &reference)?.id;
     let r#ref = id.to_string();
     Ok(match action.as_str() {
         "test" => {
             // The channel's page shows the result, or that the test is still pending.
-            api::delivery::test_within(&ctx, request!(TestChannelRequest { r#ref }), FIRST_WITHIN)
+            api::delivery::test_within(&ctx, request!(TestChannelRequest { r#ref }), TEST_WAIT)
                 .await?;
             see_other(&path(id))
         }
-        "remove" if !confirmation.is_given() => unconfirmed("channel"),
+        "remove" if !confirmation.is_confirmed() => unconfirmed("channel"),
         "remove" => {
             api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
             see_other(LIST)

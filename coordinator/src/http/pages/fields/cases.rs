@@ -1,23 +1,23 @@
 //! Radio buttons that select which fields are shown. CSS hides the others, so no script is needed.
 
-use super::{Choice, Field, Given, Input, Layout, Look};
+use super::{Choice, Field, FieldLayout, FormValues, Input, Layout};
 
 /// The selected case, or the first one if the submitted value is unknown.
-fn selected(selector: &Look, values: &Given) -> &'static str {
-    let mut cases = selector.called.iter();
+fn selected(selector: &FieldLayout, values: &FormValues) -> &'static str {
+    let mut cases = selector.option_labels.iter();
     let found = cases.find(|(case, _)| *case == values.one(selector.path));
     found
-        .or(selector.called.first())
+        .or(selector.option_labels.first())
         .map_or("", |(case, _)| case)
 }
 
 /// Whether the field belongs to a case that is not selected.
-pub(super) fn is_hidden(layout: &Layout, look: &Look, values: &Given) -> bool {
+pub(super) fn is_hidden(layout: &Layout, look: &FieldLayout, values: &FormValues) -> bool {
     let selected = layout.selector().map(|(_, it)| selected(it, values));
     !look.case.is_empty() && selected != Some(look.case)
 }
 
-pub(super) fn selector(look: &Look, values: &Given) -> Field {
+pub(super) fn selector(look: &FieldLayout, values: &FormValues) -> Field {
     let choice = |(case, label): &(&str, &str)| Choice {
         value: (*case).to_owned(),
         name: (*label).to_owned(),
@@ -31,10 +31,10 @@ pub(super) fn selector(look: &Look, values: &Given) -> Field {
         like: String::new(),
         wrong: String::new(),
         begins: false,
-        made_of: String::new(),
+        derived_from: String::new(),
         wide: true,
         case: "",
         local_zone: false,
-        input: Input::Cases(look.called.iter().map(choice).collect()),
+        input: Input::Cases(look.option_labels.iter().map(choice).collect()),
     }
 }

@@ -8,22 +8,22 @@ use std::collections::BTreeMap;
 use axum::Form;
 use vigilmon_proto::keys::{Key, ValueType};
 
-use super::Way;
+use super::Widget;
 
 /// A submitted form. A name may occur more than once.
-pub(crate) type Sent = Form<Vec<(String, String)>>;
+pub(crate) type SubmittedForm = Form<Vec<(String, String)>>;
 
 /// Field values by name. They may include secrets.
 #[derive(Clone, Default)]
-pub(crate) struct Given(BTreeMap<String, Vec<String>>);
+pub(crate) struct FormValues(BTreeMap<String, Vec<String>>);
 
-impl Given {
+impl FormValues {
     /// Collects the submitted fields and normalizes their line endings.
-    pub(crate) fn sent(pairs: Vec<(String, String)>) -> Self {
+    pub(crate) fn from_pairs(pairs: Vec<(String, String)>) -> Self {
         let mut values = Self::default();
         for (name, value) in pairs {
             let texts = values.0.entry(name).or_default();
-            texts.push(with_plain_line_ends(&value));
+            texts.push(normalize_line_endings(&value));
         }
         values
     }
@@ -64,7 +64,7 @@ impl Given {
     pub(crate) fn lines(&self, path: &str) -> Vec<String> {
         let lines = self.all(path).iter().flat_map(|text| text.lines());
         let lines = lines.filter(|line| !line.trim().is_empty());
-        let whole = self.all(&whole(path)).iter();
+        let whole = self.all(&multiline_field(path)).iter();
         let whole = whole.filter(|text| !text.is_empty()).cloned();
         lines.map(str::to_owned).chain(whole).collect()
     }
@@ -74,18 +74,18 @@ impl Given {
         let needs_own = |text: &String| text.contains(['\n', '\r']) || text.trim().is_empty();
         let (own, lines): (Vec<_>, Vec<_>) = texts.into_iter().partition(needs_own);
         self.set(path, lines.join("\n"));
-        self.0.insert(whole(path), own);
+        self.0.insert(multiline_field(path), own);
     }
 
-    pub(super) fn fill(&mut self, path: &str, widget: Way, texts: Vec<String>) {
+    pub(super) fn fill(&mut self, path: &str, widget: Widget, texts: Vec<String>) {
         match widget {
             _ if texts.is_empty() => {}
-            Way::Line => self.set(path, texts.join(", ")),
-            Way::Lines => self.set_lines(path, texts),
-            Way::Area | Way::One | Way::Several | Way::Truth => {
+            Widget::Line => self.set(path, texts.join(", ")),
+            Widget::Lines => self.set_lines(path, texts),
+            Widget::Area | Widget::One | Widget::Several | Widget::Truth => {
                 self.0.insert(path.to_owned(), texts);
             }
-            Way::Steps => {
+            Widget::Steps => {
                 let steps = texts.iter().filter_map(|text| text.split_once('='));
                 let (after, to) = steps.map(|(a, b)| (a.to_owned(), b.to_owned())).unzip();
                 self.0.insert(format!("{path}.after"), after);
@@ -105,25 +105,25 @@ impl Given {
     }
 
     /// The values for `key` to parse.
-    pub(super) fn texts<M>(&self, path: &str, widget: Way, key: &Key<M>) -> Vec<String> {
+    pub(super) fn texts<M>(&self, path: &str, widget: Widget, key: &Key<M>) -> Vec<String> {
         match widget {
-            Way::Lines => self.lines(path),
-            Way::Steps => {
+            Widget::Lines => self.lines(path),
+            Widget::Steps => {
                 let steps = self.steps(path).into_iter();
                 steps
                     .map(|(after, to)| format!("{}={to}", after.trim()))
                     .collect()
             }
-            Way::Line if matches!(key.value, ValueType::Durations(_)) => {
+            Widget::Line if matches!(key.value, ValueType::Durations(_)) => {
                 let spans = self.one(path).split(',').map(str::trim);
                 let spans = spans.filter(|span| !span.is_empty());
                 spans.map(str::to_owned).collect()
             }
-            Way::Line => {
+            Widget::Line => {
                 let text = Some(self.one(path)).filter(|text| !text.trim().is_empty());
                 text.map(str::to_owned).into_iter().collect()
             }
-            Way::Area | Way::One | Way::Several | Way::Truth => {
+            Widget::Area | Widget::One | Widget::Several | Widget::Truth => {
                 let texts = self.all(path).iter();
                 texts.filter(|text| !text.is_empty()).cloned().collect()
             }
@@ -132,10 +132,10 @@ impl Given {
 }
 
 /// The name of the fields that hold a list's multiline entries.
-pub(super) fn whole(path: &str) -> String {
+pub(super) fn multiline_field(path: &str) -> String {
     format!("{path}.whole")
 }
 
-pub(super) fn with_plain_line_ends(text: &str) -> String {
+pub(super) fn normalize_line_endings(text: &str) -> String {
     text.replace("\r\n", "\n").replace('\r', "\n")
 }

@@ -9,12 +9,12 @@ pub(crate) struct Layout {
 #[derive(Clone, Copy)]
 pub(crate) struct Group {
     pub(crate) title: &'static str,
-    pub(crate) looks: &'static [Look],
+    pub(crate) fields: &'static [FieldLayout],
 }
 
 /// The presentation of one key's field.
 #[derive(Clone, Copy)]
-pub(crate) struct Look {
+pub(crate) struct FieldLayout {
     /// The key's path as used in validation errors, such as `http.url`.
     pub(crate) path: &'static str,
     pub(crate) label: &'static str,
@@ -24,9 +24,9 @@ pub(crate) struct Look {
     pub(crate) hint: Option<&'static str>,
     pub(crate) values: Values,
     /// Labels for options that are not displayed as their value.
-    pub(crate) called: &'static [(&'static str, &'static str)],
+    pub(crate) option_labels: &'static [(&'static str, &'static str)],
     /// The field from which a script derives this value until the user types one.
-    pub(crate) made_of: &'static str,
+    pub(crate) derived_from: &'static str,
     /// Whether the field is half-width.
     pub(crate) short: bool,
     /// The case for which the field is shown. Empty if it is always shown.
@@ -37,7 +37,7 @@ pub(crate) struct Look {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Values {
     /// Determined by the key's value type.
-    OfKey,
+    FromKey,
     Channels,
     /// Entries that contain the name of a monitor or heartbeat.
     Watched,
@@ -60,7 +60,7 @@ pub(crate) enum Values {
 /// The description and runbook URL of a monitor or heartbeat.
 pub(crate) const ANNOTATIONS: Group = Group {
     title: "Description and runbook",
-    looks: &[
+    fields: &[
         look("description", "Description")
             .multiline()
             .hint("Shown on incidents and in notifications, but never on status pages. Up to 1,000 characters."),
@@ -71,32 +71,32 @@ pub(crate) const ANNOTATIONS: Group = Group {
 };
 
 /// The channels of a monitor or heartbeat.
-pub(crate) const NOTIFY: Look = look("notify", "Notify channels").channels();
+pub(crate) const NOTIFY: FieldLayout = look("notify", "Notify channels").channels();
 
 /// The parents of a monitor or heartbeat.
 pub(crate) const DEPENDENCIES: Group = Group {
     title: "Dependencies",
-    looks: &[look("depends_on", "Depends on")
+    fields: &[look("depends_on", "Depends on")
         .watched()
         .like("router")
         .hint("One monitor or heartbeat per line, up to 10. Notifications are held while one of them is down.")],
 };
 
-pub(crate) const fn look(path: &'static str, label: &'static str) -> Look {
-    Look {
+pub(crate) const fn look(path: &'static str, label: &'static str) -> FieldLayout {
+    FieldLayout {
         path,
         label,
         like: "",
         hint: None,
-        values: Values::OfKey,
-        called: &[],
-        made_of: "",
+        values: Values::FromKey,
+        option_labels: &[],
+        derived_from: "",
         short: false,
         case: "",
     }
 }
 
-impl Look {
+impl FieldLayout {
     pub(crate) const fn like(mut self, example: &'static str) -> Self {
         self.like = example;
         self
@@ -138,7 +138,7 @@ impl Look {
         choices: &'static [(&'static str, &'static str)],
     ) -> Self {
         self.values = Values::Choices;
-        self.called(choices)
+        self.option_labels(choices)
     }
 
     pub(crate) const fn suggest(mut self, values: &'static [&'static str]) -> Self {
@@ -159,7 +159,7 @@ impl Look {
     /// The value and label of each case. The first is the default. Each needs a CSS rule.
     pub(crate) const fn cases(mut self, cases: &'static [(&'static str, &'static str)]) -> Self {
         self.values = Values::Cases;
-        self.called(cases)
+        self.option_labels(cases)
     }
 
     pub(crate) const fn only_for(mut self, case: &'static str) -> Self {
@@ -167,13 +167,16 @@ impl Look {
         self
     }
 
-    pub(crate) const fn called(mut self, names: &'static [(&'static str, &'static str)]) -> Self {
-        self.called = names;
+    pub(crate) const fn option_labels(
+        mut self,
+        names: &'static [(&'static str, &'static str)],
+    ) -> Self {
+        self.option_labels = names;
         self
     }
 
-    pub(crate) const fn made_of(mut self, path: &'static str) -> Self {
-        self.made_of = path;
+    pub(crate) const fn derived_from(mut self, path: &'static str) -> Self {
+        self.derived_from = path;
         self
     }
 
@@ -185,18 +188,18 @@ impl Look {
 
 impl Layout {
     pub(super) fn has(&self, values: Values) -> bool {
-        let mut looks = self.groups.iter().flat_map(|group| group.looks);
+        let mut looks = self.groups.iter().flat_map(|group| group.fields);
         looks.any(|look| look.values == values)
     }
 
     /// The radio buttons for the cases, with their position in the first group.
-    pub(super) fn selector(&self) -> Option<(usize, &'static Look)> {
-        let mut looks = self.groups.first()?.looks.iter().enumerate();
+    pub(super) fn selector(&self) -> Option<(usize, &'static FieldLayout)> {
+        let mut looks = self.groups.first()?.fields.iter().enumerate();
         looks.find(|(_, look)| look.values == Values::Cases)
     }
 
-    pub(super) fn look(&self, path: &str) -> Option<&'static Look> {
-        let mut looks = self.groups.iter().flat_map(|group| group.looks);
+    pub(super) fn look(&self, path: &str) -> Option<&'static FieldLayout> {
+        let mut looks = self.groups.iter().flat_map(|group| group.fields);
         looks.find(|look| look.path == path)
     }
 }

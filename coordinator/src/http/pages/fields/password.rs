@@ -4,7 +4,7 @@
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert::spec::MASK;
 
-use super::Given;
+use super::FormValues;
 
 pub(super) struct PasswordInput {
     /// Whether to offer the checkbox.
@@ -16,7 +16,7 @@ pub(super) struct PasswordInput {
 }
 
 impl PasswordInput {
-    pub(super) fn of(values: &Given, path: &str) -> Self {
+    pub(super) fn of(values: &FormValues, path: &str) -> Self {
         let (text, is_removed) = (values.one(path), values.removes_password(path));
         Self {
             is_stored: text == MASK || is_removed,
@@ -26,7 +26,7 @@ impl PasswordInput {
     }
 }
 
-impl Given {
+impl FormValues {
     /// The value of a password field for the API, which also replaces the submitted text: the new
     /// password exactly as typed, the placeholder to keep the stored one, or an empty string for none.
     pub(crate) fn resolve_password(

@@ -9,14 +9,14 @@ static LAYOUT: Layout = Layout {
     groups: &[
         Group {
             title: "",
-            looks: &[
+            fields: &[
                 look("name", "Name"),
                 look("http.url", "URL").like("https://"),
             ],
         },
         Group {
             title: "Tell",
-            looks: &[
+            fields: &[
                 look("notify", "Also tell").channels(),
                 look("to", "Tell").channels(),
                 look("fallback", "Fallback").channels(),
@@ -24,10 +24,10 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Page",
-            looks: &[
+            fields: &[
                 look("monitors", "What it shows").watched(),
                 look("accent", "Colour").colour(),
-                look("language", "Language").called(&[("de", "Deutsch")]),
+                look("language", "Language").option_labels(&[("de", "Deutsch")]),
             ],
         },
     ],
@@ -41,9 +41,9 @@ fn form<M: Default>(table: &'static Table<M>, kind: &'static str) -> Form<M> {
     }
 }
 
-fn lists() -> Lists {
+fn lists() -> FormOptions {
     let pair = |a: &str, b: &str| vec![(a.to_owned(), b.to_owned())];
-    Lists {
+    FormOptions {
         notify_hint: String::new(),
         channels: pair(ID, "on-call"),
         regions: pair("eu-west", "EU-West"),
@@ -76,10 +76,10 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
 }
 
 /// What a browser makes of a form that nobody changes.
-fn sent(given: &Given) -> Given {
+fn sent(given: &FormValues) -> FormValues {
     let pairs = given.pairs();
-    let lines = |text: &str| given::with_plain_line_ends(text).replace('\n', "\r\n");
-    Given::sent(
+    let lines = |text: &str| given::normalize_line_endings(text).replace('\n', "\r\n");
+    FormValues::from_pairs(
         pairs
             .into_iter()
             .map(|(name, text)| (name, lines(&text)))
@@ -120,7 +120,7 @@ fn every_key_comes_back<M: Default>(form: &Form<M>) {
 }
 
 #[test]
-fn every_key_of_the_tables_has_a_field_and_comes_back_through_it() {
+fn every_key_round_trips_through_its_field() {
     every_key_comes_back(&form(&MONITOR, "http"));
     every_key_comes_back(&form(&ROUTE, ""));
     every_key_comes_back(&form(&STATUS_PAGE, ""));
@@ -130,7 +130,7 @@ fn every_key_of_the_tables_has_a_field_and_comes_back_through_it() {
 }
 
 #[test]
-fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
+fn an_invalid_value_is_kept_and_reported_at_its_field() {
     let form = form(&MONITOR, "http");
     let pairs = [
         ("name", "x"),
@@ -139,7 +139,7 @@ fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
         ("labels", "a=1\r\nb"),
     ];
     let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
-    let given = Given::sent(pairs.to_vec());
+    let given = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();
     let spec = form.read(&given, None, &mut problems);
     assert!(matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_))));
@@ -161,11 +161,11 @@ fn what_cannot_be_read_is_said_at_its_field_and_stays_there() {
 }
 
 #[test]
-fn whoever_fills_in_a_form_is_told_of_no_flag_and_no_command() {
+fn form_errors_mention_no_cli_flags_or_commands() {
     let form = form(&ROUTE, "");
     let pairs = [("then.after", "soon"), ("then.to", "boss")];
     let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
-    let given = Given::sent(pairs.to_vec());
+    let given = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();
     form.read(&given, None, &mut problems);
     let remedy = "add it first with `vigilmon channel add`";
@@ -177,7 +177,7 @@ fn whoever_fills_in_a_form_is_told_of_no_flag_and_no_command() {
 }
 
 #[test]
-fn names_are_offered_that_are_not_on_the_list_yet() {
+fn unlisted_names_are_suggested() {
     let entries = ["Core/api=Public API", " shop "].map(str::to_owned);
     let offered = offered_names(&entries, &lists().watched);
     let names: Vec<(&str, bool)> = offered
@@ -187,13 +187,15 @@ fn names_are_offered_that_are_not_on_the_list_yet() {
         .collect();
     assert_eq!(names, [("nightly", false), ("api", true), ("shop", true)]);
     assert_eq!((offered.others(), offered.more), (1, 0));
-    let many: Vec<String> = (0..OFFERED_MAX + 7).map(|n| n.to_string()).collect();
+    let many: Vec<String> = (0..SUGGESTED_NAMES_MAX + 7)
+        .map(|n| n.to_string())
+        .collect();
     let offered = offered_names(&entries, &many);
-    assert_eq!((offered.others(), offered.more), (OFFERED_MAX, 7));
+    assert_eq!((offered.others(), offered.more), (SUGGESTED_NAMES_MAX, 7));
 }
 
 #[test]
-fn a_picture_that_changes_is_named_and_not_written_out() {
+fn a_changed_image_is_listed_without_its_data() {
     let form = form(&STATUS_PAGE, "");
     let page = |logo: &str| v1::StatusPage {
         logo: logo.to_owned(),
@@ -211,13 +213,13 @@ fn a_picture_that_changes_is_named_and_not_written_out() {
 }
 
 #[test]
-fn an_empty_form_is_the_default_and_shows_what_that_is() {
+fn an_empty_form_uses_and_shows_the_defaults() {
     let form = form(&MONITOR, "http");
     let mut problems = Problems::none();
-    let spec = form.read(&Given::default(), None, &mut problems);
+    let spec = form.read(&FormValues::default(), None, &mut problems);
     assert!(problems.is_empty());
     assert_eq!((spec.failures, spec.quorum.as_str()), (None, ""));
-    let shown = form.fields(&Given::default(), &lists(), &problems);
+    let shown = form.fields(&FormValues::default(), &lists(), &problems);
     assert!(
         !shown.groups.iter().skip(1).any(|group| group.open),
         "it is calm"
@@ -231,7 +233,7 @@ fn an_empty_form_is_the_default_and_shows_what_that_is() {
 }
 
 #[test]
-fn what_an_edit_changes_is_said_with_names_and_without_secrets() {
+fn changes_are_listed_with_names_and_without_secrets() {
     let form = form(&CHANNEL, "slack");
     let channel = |url: &str, fallback: &str| v1::Channel {
         kind: Some(v1::channel::Kind::Slack(v1::SlackChannel {
@@ -259,7 +261,11 @@ fn passwords_and_keys_that_were_typed_are_not_repeated_as_changes() {
         let pairs = pairs
             .iter()
             .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
-        form.read(&Given::sent(pairs.collect()), None, &mut Problems::none())
+        form.read(
+            &FormValues::from_pairs(pairs.collect()),
+            None,
+            &mut Problems::none(),
+        )
     };
     let stored = spec(&[("http.basic", "ann:…"), ("http.header", "X-Api-Key: …")]);
     let wanted = spec(&[

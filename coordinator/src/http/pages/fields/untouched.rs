@@ -5,29 +5,38 @@
 
 use vigilmon_proto::keys::{Field, Key, ValueType};
 
-use super::given::with_plain_line_ends;
-use super::{Form, Given, Leaf, Way};
+use super::given::normalize_line_endings;
+use super::{Form, FormValues, Leaf, Widget};
 
 impl<M: Default + 'static> Form<M> {
     /// Whether `sent` is what a browser submits for the unchanged form `filled`.
-    pub(in crate::http::pages) fn is_untouched(&self, sent: &Given, filled: &Given) -> bool {
+    pub(in crate::http::pages) fn is_untouched(
+        &self,
+        sent: &FormValues,
+        filled: &FormValues,
+    ) -> bool {
         let leaves = self.leaves();
         leaves
             .iter()
             .all(|leaf| self.is_field_untouched(leaf, sent, filled))
     }
 
-    pub(super) fn is_field_untouched(&self, leaf: &Leaf<M>, sent: &Given, filled: &Given) -> bool {
-        let widget = Way::of(leaf.key, self.layout.look(&leaf.path));
-        let submitted = |values: &Given| {
+    pub(super) fn is_field_untouched(
+        &self,
+        leaf: &Leaf<M>,
+        sent: &FormValues,
+        filled: &FormValues,
+    ) -> bool {
+        let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+        let submitted = |values: &FormValues| {
             let texts = values.texts(&leaf.path, widget, leaf.key).into_iter();
-            let texts = texts.map(|text| with_plain_line_ends(&text).replace('\0', "\u{fffd}"));
+            let texts = texts.map(|text| normalize_line_endings(&text).replace('\0', "\u{fffd}"));
             let mut texts: Vec<String> = texts.collect();
             match widget {
-                Way::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
-                Way::Several => texts.sort(),
-                Way::One => texts.retain(|text| text != (leaf.key.default)(&M::default())),
-                Way::Area | Way::Lines | Way::Truth | Way::Steps => {}
+                Widget::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
+                Widget::Several => texts.sort(),
+                Widget::One => texts.retain(|text| text != (leaf.key.default)(&M::default())),
+                Widget::Area | Widget::Lines | Widget::Truth | Widget::Steps => {}
             }
             texts
         };

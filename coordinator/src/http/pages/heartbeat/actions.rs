@@ -15,7 +15,7 @@ use crate::api::{self, Editor};
 
 /// The fields of the page's action forms.
 #[derive(Deserialize)]
-pub(crate) struct OperatorAction {
+pub(crate) struct ActionForm {
     #[serde(default)]
     overlap: String,
     #[serde(default)]
@@ -26,7 +26,7 @@ pub(crate) struct OperatorAction {
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(form): Form<OperatorAction>,
+    Form(form): Form<ActionForm>,
 ) -> PageResult {
     let heartbeat = ctx.heartbeat(&reference)?;
     let r#ref = heartbeat.id.to_string();
@@ -44,8 +44,10 @@ pub(crate) async fn act(
             let Ok(overlap) = overlap.map(duration::parse).transpose() else {
                 return Ok(unprocessable("The overlap is not a valid duration."));
             };
-            let is_in_overlap = |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
-            let revokes_both = overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_in_overlap);
+            let is_in_overlap =
+                |token: &PingToken| token.until.is_some() && token.is_good(ctx.now());
+            let revokes_both =
+                overlap == Some(Duration::ZERO) && heartbeat.tokens.iter().any(is_in_overlap);
             if revokes_both && form.sure != "yes" {
                 return Ok(unprocessable(
                     "Select the confirmation checkbox to revoke both ping URLs.",

@@ -12,19 +12,20 @@ use super::given::{read, select_schedule};
 use crate::api::heartbeat::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::{
-    ANNOTATIONS, DEPENDENCIES, Form, Given, Group, Layout, Look, NOTIFY, Sent, look,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
+    look,
 };
-use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
+use crate::http::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::http::pages::heartbeats::path;
 use crate::http::pages::monitor::form::{HEARTBEAT_PATH, kinds};
-use crate::http::pages::{PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{PageResult, Pages, RenderMode, see_other};
 
 const RENAME_HINT: &str =
     "Renaming changes the slug URL. Jobs that ping the old slug receive a 404 response.";
 const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
 #[rustfmt::skip] // One or two lines per field.
-const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [Look; 8] {
+const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [FieldLayout; 8] {
     [
         look("name", "Name").like("nightly-backup").hint(name_hint),
         look("kind", "Schedule").hint(schedule_hint)
@@ -44,7 +45,7 @@ const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [L
 #[rustfmt::skip] // One or two lines per field.
 const ADVANCED: Group = Group {
     title: "Advanced",
-    looks: &[
+    fields: &[
         look("max_run", "Maximum run time").like("no limit")
             .hint("An incident opens if a run takes longer. The job must send a start ping."),
         look("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
@@ -61,7 +62,7 @@ macro_rules! layout {
             groups: &[
                 Group {
                     title: "",
-                    looks: &main_fields($name_hint, $schedule_hint),
+                    fields: &main_fields($name_hint, $schedule_hint),
                 },
                 DEPENDENCIES,
                 ANNOTATIONS,
@@ -76,59 +77,67 @@ static EDIT: Layout = layout!("", SCHEDULE_HINT);
 static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
 
 /// The empty form.
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
-    asking(&pages, &ctx, render_mode, None).begin()
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
+    form_request(&pages, &ctx, render_mode, None).initial_response()
 }
 
 /// Creates a heartbeat and redirects to its page, which shows the ping URL.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
-    Posted(sent): Sent,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    handle_form(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
 }
 
 /// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let stored = load(&ctx, &reference)?;
-    let asking = asking(&pages, &ctx, render_mode, Some(stored));
-    let mut values = Given::default();
-    if let About::Edited(stored) = &asking.about {
+    let asking = form_request(&pages, &ctx, render_mode, Some(stored));
+    let mut values = FormValues::default();
+    if let FormMode::Edited(stored) = &asking.mode {
         values = asking.filled(stored);
         select_schedule(&asking.form, &stored.message, &mut values);
     }
-    Ok(asking.answer(&values, &Problems::none()))
+    Ok(asking.respond(&values, &Problems::none()))
 }
 
 /// Updates a heartbeat, unless someone else changed it in the meantime.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(asking, Given::sent(sent)).await
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
 }
 
-fn asking<'a>(
+fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     edited: Option<Stored<v1::HeartbeatSpec>>,
-) -> Asking<'a, v1::HeartbeatSpec> {
-    Asking {
+) -> FormRequest<'a, v1::HeartbeatSpec> {
+    FormRequest {
         pages,
         ctx,
-        wanted: render_mode,
+        render_mode,
         here: "heartbeats",
         list: Link::to("/heartbeats", "Heartbeats"),
         can_try: false,
@@ -142,9 +151,9 @@ fn asking<'a>(
                 None => &NEW,
             },
         },
-        about: match edited {
-            Some(stored) => About::Edited(stored),
-            None => About::New {
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
                 heading: "New heartbeat",
                 form: HEARTBEAT_PATH.to_owned(),
                 kinds: kinds(HEARTBEAT_PATH),
@@ -172,10 +181,13 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::HeartbeatSpec>>
     })
 }
 
-async fn handle_form(form_request: Asking<'_, v1::HeartbeatSpec>, values: Given) -> PageResult {
-    let stored = match &form_request.about {
-        About::Edited(stored) => Some(&stored.message),
-        About::New { .. } => None,
+async fn handle_form(
+    form_request: FormRequest<'_, v1::HeartbeatSpec>,
+    values: FormValues,
+) -> PageResult {
+    let stored = match &form_request.mode {
+        FormMode::Edited(stored) => Some(&stored.message),
+        FormMode::New { .. } => None,
     };
     let mut problems = Problems::none();
     let spec = read(&form_request.form, values.clone(), stored, &mut problems);

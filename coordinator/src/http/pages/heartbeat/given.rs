@@ -8,7 +8,7 @@ use vigilmon_proto::convert;
 use vigilmon_proto::v1::HeartbeatSpec;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
-use crate::http::pages::fields::{Form, Given};
+use crate::http::pages::fields::{Form, FormValues};
 
 /// Replaces a missing or invalid interval, so that the other fields can still be validated.
 const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);
@@ -18,7 +18,7 @@ const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);
 pub(super) fn select_schedule(
     form: &Form<HeartbeatSpec>,
     stored: &HeartbeatSpec,
-    values: &mut Given,
+    values: &mut FormValues,
 ) {
     if matches!(stored.schedule, Some(Schedule::Cron(_))) {
         values.set("kind", "cron");
@@ -34,7 +34,7 @@ pub(super) fn select_schedule(
 /// Reads the form, ignoring the fields of the kind of schedule that is not selected.
 pub(super) fn read(
     form: &Form<HeartbeatSpec>,
-    mut values: Given,
+    mut values: FormValues,
     stored: Option<&HeartbeatSpec>,
     problems: &mut Problems,
 ) -> HeartbeatSpec {

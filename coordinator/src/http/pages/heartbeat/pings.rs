@@ -10,25 +10,25 @@ use bytes::Bytes;
 use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal};
 use vigilmon_common::plural::counted;
 
-use super::super::format::{When, ran};
+use super::super::format::{HtmlTime, format_run_time};
 use super::super::heartbeats::path;
-use super::super::phases::{Bars, Drawn, share, utc};
-use super::super::{PageResult, Pages, refused};
+use super::super::phases::{BarValue, Bars, share, utc};
+use super::super::{PageResult, Pages, error_page};
 use crate::api::Viewer;
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
-const EXCERPT: usize = 2000;
+const EXCERPT_CHARS: usize = 2000;
 /// How many bytes of a binary body are shown in hexadecimal.
-const HEX: usize = 64;
+const HEX_BYTES: usize = 64;
 /// The relative bar height of a ping that ends no run.
-const PLAIN: f64 = 0.55;
+const DEFAULT_BAR_HEIGHT: f64 = 0.55;
 
 /// A ping in the list.
 pub(super) struct PingRow {
     pub(super) number: u64,
     pub(super) class: &'static str,
     pub(super) word: String,
-    pub(super) at: When,
+    pub(super) at: HtmlTime,
     /// The duration of the run that this ping ended.
     pub(super) run: Option<String>,
     pub(super) never_finished: bool,
@@ -39,11 +39,11 @@ pub(super) struct PingRow {
     pub(super) agent: String,
     /// The body size. Empty if there was no body.
     pub(super) size: String,
-    pub(super) body: Option<Shown>,
+    pub(super) body: Option<BodyExcerpt>,
 }
 
 #[derive(Debug, Eq, PartialEq)]
-pub(super) struct Shown {
+pub(super) struct BodyExcerpt {
     pub(super) text: String,
     /// Whether the body is truncated.
     pub(super) more: bool,
@@ -56,15 +56,15 @@ impl PingRow {
             number: ping.n,
             class: class(ping.signal, mark),
             word: ping.signal.to_string(),
-            at: When::at(ping.at),
-            run: mark.run.map(ran),
+            at: HtmlTime::at(ping.at),
+            run: mark.run.map(format_run_time),
             never_finished: mark.never_finished,
             count: (ping.count > 1).then_some(ping.count),
             rid: ping.rid.as_deref().unwrap_or_default().to_owned(),
             by: format!("{}{}", ping.method.as_str(), from.unwrap_or_default()),
             agent: ping.agent.to_string(),
             size: size(ping, body),
-            body: body.map(|body| shown(body)),
+            body: body.map(|body| body_excerpt(body)),
         }
     }
 }
@@ -113,22 +113,25 @@ fn is_text(body: &[u8]) -> bool {
 }
 
 /// The end of a text with its control characters made visible, or the first bytes in hexadecimal.
-fn shown(body: &[u8]) -> Shown {
+fn body_excerpt(body: &[u8]) -> BodyExcerpt {
     let Some(text) = text(body) else {
-        let bytes = body.iter().take(HEX).map(|byte| format!("{byte:02x}"));
-        return Shown {
+        let bytes = body
+            .iter()
+            .take(HEX_BYTES)
+            .map(|byte| format!("{byte:02x}"));
+        return BodyExcerpt {
             text: bytes.collect::<Vec<_>>().join(" "),
-            more: body.len() > HEX,
+            more: body.len() > HEX_BYTES,
         };
     };
     let text = text.trim_end().replace("\r\n", "\n");
-    let more = text.chars().count() > EXCERPT;
+    let more = text.chars().count() > EXCERPT_CHARS;
     let skipped = text
         .chars()
         .count()
-        .saturating_sub(EXCERPT - usize::from(more));
+        .saturating_sub(EXCERPT_CHARS - usize::from(more));
     let end = text.chars().skip(skipped).map(visible);
-    Shown {
+    BodyExcerpt {
         text: more.then_some('…').into_iter().chain(end).collect(),
         more,
     }
@@ -147,7 +150,7 @@ fn visible(c: char) -> char {
 
 /// Draws the pings as bars whose height is the run time. A start ping gets a bar only if its run is
 /// open or never finished. Otherwise the closing ping represents the run.
-pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
+pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
     let longest = marks.iter().filter_map(|mark| mark.run).max();
     let longest = longest.unwrap_or(Duration::ZERO);
     let is_open = |ping: &Ping| open.iter().any(|run| run.n == ping.n);
@@ -156,20 +159,22 @@ pub(super) fn drawn(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
         ping.signal != Signal::Start || ping.shared || mark.never_finished || is_open(ping)
     });
     let all = own.map(|(ping, mark)| {
-        let took = mark.run.map(|run| format!(", run time {}", ran(run)));
+        let took = mark
+            .run
+            .map(|run| format!(", run time {}", format_run_time(run)));
         let ended = if mark.never_finished {
             ", never finished"
         } else {
             ""
         };
         let took = took.unwrap_or_default();
-        Drawn {
+        BarValue {
             class: class(ping.signal, mark),
             height: match mark.run {
                 _ if ping.signal.is_failure() || mark.never_finished => 1.0,
                 _ if ping.signal == Signal::Log => 0.0,
                 Some(run) => share(run, longest),
-                None => PLAIN,
+                None => DEFAULT_BAR_HEIGHT,
             },
             title: format!("{}: {}{took}{ended}", utc(ping.at), ping.signal),
         }
@@ -205,7 +210,7 @@ pub(crate) async fn body(
             ];
             (headers, body).into_response()
         }
-        None => refused(
+        None => error_page(
             StatusCode::NOT_FOUND,
             "Not found",
             "No body is stored for this ping.",
@@ -224,21 +229,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_shown_as_text_if_it_is_one() {
-        let colours = shown("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
+    fn a_text_body_is_shown_as_text() {
+        let colours = body_excerpt("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
         assert_eq!(colours.text, "␛[32mok␛[0m\n3 rows\tdone");
         assert!(!colours.more);
-        let long = shown(format!("{}!", "é".repeat(EXCERPT)).as_bytes());
+        let long = body_excerpt(format!("{}!", "é".repeat(EXCERPT_CHARS)).as_bytes());
         assert!(long.text.starts_with("…é") && long.text.ends_with("é!"));
-        assert!(long.more && long.text.chars().count() == EXCERPT);
+        assert!(long.more && long.text.chars().count() == EXCERPT_CHARS);
         // The end was cut off within a character.
-        assert_eq!(shown(&"né".as_bytes()[..2]).text, "n");
+        assert_eq!(body_excerpt(&"né".as_bytes()[..2]).text, "n");
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_shown_in_hexadecimal() {
-        let png = shown(&[0x89, 0x50, 0x4e, 0x47]);
+    fn a_binary_body_is_shown_in_hexadecimal() {
+        let png = body_excerpt(&[0x89, 0x50, 0x4e, 0x47]);
         assert_eq!(png.text, "89 50 4e 47");
-        assert!(shown(&[0; HEX + 1]).more);
+        assert!(body_excerpt(&[0; HEX_BYTES + 1]).more);
     }
 }

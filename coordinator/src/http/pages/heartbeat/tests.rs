@@ -113,8 +113,8 @@ pub(super) fn frame(may_act: bool) -> Frame {
     }
 }
 
-fn read(view: View, pings: Vec<Ping>, bodies: Vec<Option<Bytes>>) -> Read {
-    Read {
+fn read(view: View, pings: Vec<Ping>, bodies: Vec<Option<Bytes>>) -> PageData {
+    PageData {
         view,
         pings,
         bodies,
@@ -123,21 +123,21 @@ fn read(view: View, pings: Vec<Ping>, bodies: Vec<Option<Bytes>>) -> Read {
     }
 }
 
-fn html(may_act: bool, read: Read) -> String {
+fn html(may_act: bool, read: PageData) -> String {
     let key = SecretKey::from_bytes(&[3; 32]);
     let heartbeat = heartbeat(&key);
     html_with(&key, &heartbeat, may_act, read)
 }
 
-fn html_with(key: &SecretKey, heartbeat: &Heartbeat, may_act: bool, read: Read) -> String {
+fn html_with(key: &SecretKey, heartbeat: &Heartbeat, may_act: bool, read: PageData) -> String {
     let url = api::ping::url_with_base("https://status.example.org", key, heartbeat);
     let secret = may_act.then(|| url.map(|url| Secret::of(url, heartbeat)));
-    let page = shown(frame(may_act), heartbeat, secret, read, NOW);
+    let page = build_page(frame(may_act), heartbeat, secret, read, NOW);
     page.render().unwrap()
 }
 
 #[test]
-fn editors_see_where_a_job_pings_and_who_may_only_look_does_not() {
+fn editors_see_the_ping_url_and_viewers_do_not() {
     let some = || {
         let pings = vec![ping(2, Signal::Success, 60), ping(1, Signal::Start, 155)];
         read(view(HeartbeatStatus::Up), pings, vec![None, None])
@@ -159,7 +159,7 @@ fn editors_see_where_a_job_pings_and_who_may_only_look_does_not() {
 }
 
 #[test]
-fn what_a_job_sent_cannot_become_a_part_of_the_page() {
+fn ping_data_is_escaped() {
     let mut sent = ping(1, Signal::Fail, 60);
     sent.agent = "<b>curl</b>".into();
     (sent.body_size, sent.body_kept) = (29, 29);
@@ -189,7 +189,7 @@ fn a_new_heartbeat_shows_first_how_to_ping_it() {
 }
 
 #[test]
-fn an_editor_hears_why_a_ping_url_cannot_be_shown_and_what_to_do() {
+fn an_undecryptable_ping_url_shows_the_cause_and_remedy() {
     let heartbeat = heartbeat(&SecretKey::from_bytes(&[3; 32]));
     let other = SecretKey::from_bytes(&[4; 32]);
     let read = |status| read(view(status), Vec::new(), Vec::new());
@@ -202,7 +202,7 @@ fn an_editor_hears_why_a_ping_url_cannot_be_shown_and_what_to_do() {
 }
 
 #[test]
-fn only_editors_are_offered_deeds_and_a_third_ping_url_ends_both_others() {
+fn only_editors_see_actions_and_a_third_ping_url_revokes_both_others() {
     let key = SecretKey::from_bytes(&[3; 32]);
     let mut heartbeat = heartbeat(&key);
     let read = || read(view(HeartbeatStatus::Up), Vec::new(), Vec::new());
@@ -250,7 +250,7 @@ fn a_finished_run_is_drawn_once_and_one_that_never_ended_stands_out() {
         spared: Duration::ZERO,
         overrun: false,
     };
-    let drawn = pings::drawn(&pings, &marks, &[open]);
+    let drawn = pings::bar_chart(&pings, &marks, &[open]);
     let classes: Vec<&str> = drawn.bars.iter().map(|bar| bar.class).collect();
     assert_eq!(classes, ["none", "late", "up", "begun"]);
     assert!(drawn.bars[2].title.ends_with("exit 0, run time 40s"));

@@ -4,7 +4,7 @@ use vigilmon_common::incident::comparison::{Comparison, Row};
 use vigilmon_common::name::Region;
 
 use crate::api::Resources;
-use crate::http::pages::format::When;
+use crate::http::pages::format::HtmlTime;
 
 pub(super) struct ComparisonTable {
     pub(super) comparison: Comparison,
@@ -21,8 +21,8 @@ impl ComparisonTable {
         Self { comparison, names }
     }
 
-    pub(super) const fn recorded(&self) -> When {
-        When::at(self.comparison.at)
+    pub(super) const fn recorded(&self) -> HtmlTime {
+        HtmlTime::at(self.comparison.at)
     }
 
     /// The value of a row, if every region has the same one.

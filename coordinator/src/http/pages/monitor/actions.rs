@@ -11,13 +11,13 @@ use crate::http::pages::{PageResult, see_other, unconfirmed, unknown};
 
 /// The confirmation checkbox of a delete form.
 #[derive(Deserialize)]
-pub(crate) struct Sure {
+pub(crate) struct ConfirmationForm {
     #[serde(default)]
     sure: String,
 }
 
-impl Sure {
-    pub(crate) fn is_given(&self) -> bool {
+impl ConfirmationForm {
+    pub(crate) fn is_confirmed(&self) -> bool {
         self.sure == "yes"
     }
 }
@@ -26,7 +26,7 @@ impl Sure {
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(form): Form<Sure>,
+    Form(form): Form<ConfirmationForm>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let r#ref = monitor.id.to_string();
@@ -38,7 +38,7 @@ pub(crate) async fn act(
             api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
         }
         "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
-        "remove" if !form.is_given() => return Ok(unconfirmed("monitor")),
+        "remove" if !form.is_confirmed() => return Ok(unconfirmed("monitor")),
         "remove" => {
             api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
             return Ok(see_other("/"));

@@ -24,9 +24,9 @@ use super::preview::Preview;
 use super::{layout, path};
 use crate::api::{self, ApiError, Editor, Viewer};
 use crate::http::pages::check::{self, ROWS};
-use crate::http::pages::fields::{Form, Given, Sent, title};
-use crate::http::pages::form_page::{About, Asking, FILL, FormPage, Link, Stored, version};
-use crate::http::pages::{PageResult, Pages, Wanted, failed, see_other, unknown};
+use crate::http::pages::fields::{Form, FormValues, SubmittedForm, title};
+use crate::http::pages::form_page::{FILL, FormMode, FormPage, FormRequest, Link, Stored, version};
+use crate::http::pages::{PageResult, Pages, RenderMode, plain_error, see_other, unknown};
 
 /// The path of the form for a new heartbeat.
 pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
@@ -38,9 +38,9 @@ const PREVIEW: &str = "preview";
 
 /// A monitor type as the dashboard offers it: a check type, or an HTTP keyword check.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(crate) struct Sort(&'static str);
+pub(crate) struct MonitorType(&'static str);
 
-impl Sort {
+impl MonitorType {
     const KEYWORD: Self = Self(layout::KEYWORD);
 
     fn all() -> impl Iterator<Item = Self> {
@@ -95,8 +95,10 @@ pub(crate) fn kinds(current_path: &str) -> Vec<Link> {
     };
     let mut links = Vec::new();
     for family in Family::ALL.map(Family::title) {
-        let types = Sort::all().filter(|monitor_type| monitor_type.family() == family);
-        links.extend(types.map(|monitor_type| link(family, monitor_type.path(), monitor_type.title())));
+        let types = MonitorType::all().filter(|monitor_type| monitor_type.family() == family);
+        links.extend(
+            types.map(|monitor_type| link(family, monitor_type.path(), monitor_type.title())),
+        );
     }
     let (path, name) = (HEARTBEAT_PATH.to_owned(), "Heartbeat".to_owned());
     links.push(link("Jobs", path, name));
@@ -106,14 +108,14 @@ pub(crate) fn kinds(current_path: &str) -> Vec<Link> {
 /// The monitor that a form takes stored secrets from.
 enum Source {
     /// The monitor is being duplicated.
-    Like(Arc<Monitor>),
+    Duplicated(Arc<Monitor>),
     Edited(Arc<Monitor>),
 }
 
 impl Source {
     const fn monitor(&self) -> &Arc<Monitor> {
         match self {
-            Self::Like(monitor) | Self::Edited(monitor) => monitor,
+            Self::Duplicated(monitor) | Self::Edited(monitor) => monitor,
         }
     }
 }
@@ -122,11 +124,13 @@ impl Source {
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(monitor_type): Path<String>,
 ) -> Response {
-    match Sort::named(&monitor_type) {
-        Some(monitor_type) => asking(&pages, &ctx, render_mode, monitor_type, None).begin(),
+    match MonitorType::named(&monitor_type) {
+        Some(monitor_type) => {
+            form_request(&pages, &ctx, render_mode, monitor_type, None).initial_response()
+        }
         None => unknown("check type"),
     }
 }
@@ -135,91 +139,110 @@ pub(crate) async fn new(
 pub(crate) async fn duplicate(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let like = Source::Like(Arc::clone(&monitor));
-    let asking = asking(&pages, &ctx, render_mode, Sort::of(&monitor), Some(&like));
+    let like = Source::Duplicated(Arc::clone(&monitor));
+    let asking = form_request(
+        &pages,
+        &ctx,
+        render_mode,
+        MonitorType::of(&monitor),
+        Some(&like),
+    );
     let mut values = asking.filled(&stored(&ctx, &monitor));
     let name = format!("{} copy", monitor.spec.name);
     let fits = name.chars().count() <= NAME_MAX;
     values.set("name", if fits { name } else { String::new() });
-    Ok(asking.answer(&values, &Problems::none()))
+    Ok(asking.respond(&values, &Problems::none()))
 }
 
 /// Creates or tests a new monitor.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(monitor_type): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let values = Given::sent(sent);
-    let Some(monitor_type) = Sort::named(&monitor_type) else {
+    let values = FormValues::from_pairs(sent);
+    let Some(monitor_type) = MonitorType::named(&monitor_type) else {
         return Ok(unknown("check type"));
     };
     // If the duplicated monitor was deleted, there are no secrets to copy.
     let like = ctx.monitor(values.one("like")).ok();
-    let like = like.map(Source::Like);
-    let asking = asking(&pages, &ctx, render_mode, monitor_type, like.as_ref());
-    take(asking, monitor_type, like, values).await
+    let like = like.map(Source::Duplicated);
+    let asking = form_request(&pages, &ctx, render_mode, monitor_type, like.as_ref());
+    handle_form(asking, monitor_type, like, values).await
 }
 
 /// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let monitor_type = Sort::of(&monitor);
-    Ok(asking(&pages, &ctx, render_mode, monitor_type, Some(&Source::Edited(monitor))).begin())
+    let monitor_type = MonitorType::of(&monitor);
+    Ok(form_request(
+        &pages,
+        &ctx,
+        render_mode,
+        monitor_type,
+        Some(&Source::Edited(monitor)),
+    )
+    .initial_response())
 }
 
 /// Tests or saves an edit. A concurrent change causes a conflict.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let monitor_type = Sort::of(&monitor);
+    let monitor_type = MonitorType::of(&monitor);
     let edited = Source::Edited(monitor);
-    let asking = asking(&pages, &ctx, render_mode, monitor_type, Some(&edited));
-    take(asking, monitor_type, Some(edited), Given::sent(sent)).await
+    let asking = form_request(&pages, &ctx, render_mode, monitor_type, Some(&edited));
+    handle_form(
+        asking,
+        monitor_type,
+        Some(edited),
+        FormValues::from_pairs(sent),
+    )
+    .await
 }
 
 /// The form of a new monitor, or of a stored one.
-fn asking<'a>(
+fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    render_mode: Wanted,
-    monitor_type: Sort,
+    render_mode: RenderMode,
+    monitor_type: MonitorType,
     source: Option<&Source>,
-) -> Asking<'a, v1::MonitorSpec> {
-    let new = |kinds, like| About::New {
+) -> FormRequest<'a, v1::MonitorSpec> {
+    let new = |kinds, like| FormMode::New {
         heading: "New monitor",
         form: monitor_type.path(),
         kinds,
         like,
     };
-    Asking {
+    FormRequest {
         pages,
         ctx,
-        wanted: render_mode,
+        render_mode,
         here: "monitor",
         list: Link::to("/", "Overview"),
         can_try: true,
         load: |ctx, id| Ok(stored(ctx, &*ctx.monitor(id)?)),
         form: monitor_type.form(),
-        about: match source {
-            Some(Source::Edited(monitor)) => About::Edited(stored(ctx, monitor)),
-            Some(Source::Like(like)) => {
+        mode: match source {
+            Some(Source::Edited(monitor)) => FormMode::Edited(stored(ctx, monitor)),
+            Some(Source::Duplicated(like)) => {
                 let spec = stored(ctx, like).message;
                 new(Vec::new(), Some((like.id.to_string(), spec)))
             }
@@ -243,19 +266,19 @@ fn stored(ctx: &Viewer, monitor: &Monitor) -> Stored<v1::MonitorSpec> {
 }
 
 /// Performs the action of the button that submitted the form.
-async fn take(
-    form_request: Asking<'_, v1::MonitorSpec>,
-    monitor_type: Sort,
+async fn handle_form(
+    form_request: FormRequest<'_, v1::MonitorSpec>,
+    monitor_type: MonitorType,
     source: Option<Source>,
-    mut values: Given,
+    mut values: FormValues,
 ) -> PageResult {
     let suggestion = values.take("instead");
     if let Some(assertion) = &suggestion {
-        write_instead(&mut values, assertion);
+        apply_suggestion(&mut values, assertion);
     }
     let button = values.take("do");
     if button.as_deref() == Some(FILL) {
-        return Ok(form_request.answer(&values, &Problems::none()));
+        return Ok(form_request.respond(&values, &Problems::none()));
     }
     let is_test = button.is_some() || suggestion.is_some();
     if !is_test && let Some(response) = form_request.skip_untouched(&values) {
@@ -266,11 +289,11 @@ async fn take(
     let spec = form_request.read(&values, &mut problems);
     // An empty field must not keep the value of the monitor that the secrets come from.
     let complete = spec.clone().with_explicit_defaults();
-    if !is_test && problems.is_empty() && form_request.is_late(&values) {
-        return form_request.too_late(values, &spec);
+    if !is_test && problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &spec);
     }
     let is_edit = matches!(source, Some(Source::Edited(_)));
-    if monitor_type == Sort::KEYWORD && !is_edit && !looks_at_body(&values) {
+    if monitor_type == MonitorType::KEYWORD && !is_edit && !has_body_assertion(&values) {
         let remedy = "enter the exact text that the body must contain, or select HTTP above";
         problems.add(CONTAINS, "a keyword is required", remedy);
     }
@@ -285,7 +308,7 @@ async fn take(
         Ok(()) if is_edit && button.as_deref() == Some(PREVIEW) => {
             Box::pin(preview(&form_request, &values, &complete)).await
         }
-        Ok(()) if is_test => try_it(&form_request, &values, complete, source),
+        Ok(()) if is_test => run_test(&form_request, &values, complete, source),
         Ok(()) => submit(&form_request, &values, complete, source).await,
         Err(error) => Err(error),
     };
@@ -293,8 +316,8 @@ async fn take(
 }
 
 async fn submit(
-    form_request: &Asking<'_, v1::MonitorSpec>,
-    values: &Given,
+    form_request: &FormRequest<'_, v1::MonitorSpec>,
+    values: &FormValues,
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
@@ -318,9 +341,9 @@ async fn submit(
 }
 
 /// The form with each region's result next to it.
-fn try_it(
-    form_request: &Asking<'_, v1::MonitorSpec>,
-    values: &Given,
+fn run_test(
+    form_request: &FormRequest<'_, v1::MonitorSpec>,
+    values: &FormValues,
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
@@ -334,14 +357,14 @@ fn try_it(
     };
     Ok(match page.render() {
         Ok(page) => check::streamed(&page, rows, form_request.ctx, true),
-        Err(_) => failed(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
+        Err(_) => plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page"),
     })
 }
 
 /// The form below a simulation of the policy that was entered.
 async fn preview(
-    form_request: &Asking<'_, v1::MonitorSpec>,
-    values: &Given,
+    form_request: &FormRequest<'_, v1::MonitorSpec>,
+    values: &FormValues,
     spec: &v1::MonitorSpec,
 ) -> api::Result<Response> {
     let monitor = form_request.edited_id().unwrap_or_default();
@@ -354,11 +377,11 @@ async fn preview(
         preview => Some(preview?),
     };
     let page = form_request.page(values, &Problems::none());
-    Ok(FormPage { preview, ..page }.answer(&form_request.wanted))
+    Ok(FormPage { preview, ..page }.respond(&form_request.render_mode))
 }
 
 /// Whether the form has an assertion on the response body.
-fn looks_at_body(values: &Given) -> bool {
+fn has_body_assertion(values: &FormValues) -> bool {
     let assertions = [
         CONTAINS,
         "http.not_contains",
@@ -370,7 +393,7 @@ fn looks_at_body(values: &Given) -> bool {
 }
 
 /// Replaces a keyword with the JSON assertion that was suggested for it.
-fn write_instead(values: &mut Given, assertion: &str) {
+fn apply_suggestion(values: &mut FormValues, assertion: &str) {
     let mut keywords = values.lines(CONTAINS);
     let stands_for = |keyword: &String| white_space::stands_for(assertion, keyword);
     if let Some(at) = keywords.iter().position(stands_for) {

@@ -8,7 +8,7 @@ use vigilmon_proto::keys::ValueType;
 use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
 
 use crate::http::pages::fields::{
-    ANNOTATIONS, DEPENDENCIES, Group, Layout, Look, NOTIFY, look, sentences, title,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, look, sentences, title,
 };
 
 /// The name of the HTTP form that has the assertions on the body at the top.
@@ -16,7 +16,7 @@ pub(super) const KEYWORD: &str = "keyword";
 
 const INCIDENTS: Group = Group {
     title: "Regions and incidents",
-    looks: &[
+    fields: &[
         look("regions", "Regions").hint("Select none to use all existing regions."),
         look("quorum", "Quorum")
             .short()
@@ -33,9 +33,9 @@ const INCIDENTS: Group = Group {
     ],
 };
 
-const MORE: Group = Group {
+const ADVANCED: Group = Group {
     title: "Advanced",
-    looks: &[
+    fields: &[
         look("invert", "Invert the result")
             .hint("The monitor is down while the check succeeds. Use this for a port that must stay closed."),
         look("labels", "Labels")
@@ -74,7 +74,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
             // Half-width fields share a row only if they are adjacent, so they follow the first one.
             keys[first..].sort_by_key(|key| !is_half_width(key));
         }
-        let looks = keys.into_iter().map(|key| key_look(check_type, key));
+        let looks = keys.into_iter().map(|key| field_layout(check_type, key));
         looks.collect::<Vec<_>>()
     };
     let example = match check_type.name {
@@ -95,26 +95,29 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     ]);
     let mut groups = vec![Group {
         title: "",
-        looks: first.leak(),
+        fields: first.leak(),
     }];
     for title in check_type.table.keys.iter().map(section) {
         if groups.iter().all(|group| group.title != title) {
             let looks = looks(title).leak();
-            groups.push(Group { title, looks });
+            groups.push(Group {
+                title,
+                fields: looks,
+            });
         }
     }
     groups.sort_by_key(|group| group.title == CONNECTION);
-    groups.extend([INCIDENTS, DEPENDENCIES, ANNOTATIONS, MORE]);
+    groups.extend([INCIDENTS, DEPENDENCIES, ANNOTATIONS, ADVANCED]);
     Layout {
         groups: groups.leak(),
     }
 }
 
-fn key_look(check_type: CheckType, key: &SpecKey) -> Look {
+fn field_layout(check_type: CheckType, key: &SpecKey) -> FieldLayout {
     let shown = &key.presentation;
     let path = format!("{}.{}", check_type.name, key.name);
     let hint = shown.hint.unwrap_or_else(|| sentences(key.help, "").leak());
-    Look {
+    FieldLayout {
         short: shown.short,
         ..look(path.leak(), label(key).leak())
             .like(shown.example)
@@ -149,7 +152,7 @@ mod tests {
     fn the_required_oauth_fields_precede_the_optional_ones() {
         let mut groups = of("http").groups.iter();
         let oauth = groups.find(|group| group.title == "OAuth2").unwrap();
-        let paths: Vec<_> = oauth.looks.iter().map(|look| look.path).collect();
+        let paths: Vec<_> = oauth.fields.iter().map(|look| look.path).collect();
         assert_eq!(paths[..2], ["http.oauth_token_url", "http.oauth_client"]);
     }
 }

@@ -6,7 +6,7 @@ use vigilmon_proto::convert::{span, time};
 use vigilmon_proto::v1;
 
 use crate::api::{self, Viewer};
-use crate::http::pages::format::{When, lasting};
+use crate::http::pages::format::{HtmlTime, format_duration};
 
 /// The number of incidents that are listed for each policy.
 const INCIDENTS_SHOWN: usize = 20;
@@ -14,7 +14,7 @@ const INCIDENTS_SHOWN: usize = 20;
 #[derive(Template)]
 #[template(path = "pages/policy_preview.html")]
 pub(crate) struct Preview {
-    since: When,
+    since: HtmlTime,
     results: String,
     comparison: String,
     policies: Vec<Policy>,
@@ -30,7 +30,7 @@ struct Policy {
 }
 
 struct Row {
-    start: When,
+    start: HtmlTime,
     scope: &'static str,
     delay: String,
     duration: String,
@@ -49,7 +49,7 @@ impl Preview {
         };
         let report = api::policy::simulate(ctx, request).await?;
         Ok(Self {
-            since: When::at(time(&report.since.unwrap_or_default())),
+            since: HtmlTime::at(time(&report.since.unwrap_or_default())),
             results: counted(report.results, "check result"),
             comparison: report.comparison,
             policies: vec![
@@ -80,9 +80,9 @@ impl Policy {
 
 impl Row {
     fn new(incident: &v1::SimulatedIncident) -> Self {
-        let text = |of: Option<&prost_types::Duration>| of.and_then(span).map(lasting);
+        let text = |of: Option<&prost_types::Duration>| of.and_then(span).map(format_duration);
         Self {
-            start: When::at(time(&incident.start_time.unwrap_or_default())),
+            start: HtmlTime::at(time(&incident.start_time.unwrap_or_default())),
             scope: incident.scope_text(),
             delay: text(incident.detection_delay.as_ref()).unwrap_or_default(),
             duration: text(incident.duration.as_ref()).unwrap_or_else(|| "still open".to_owned()),

@@ -192,12 +192,12 @@ impl Controls {
             ..Menu::new("sort", "Sort by", Sort::all().map(sort).collect())
         };
         let period = |index: usize| {
-            let title = format!("Uptime: {}", uptime::SPANS[index]);
+            let title = format!("Uptime: {}", uptime::PERIOD_LABELS[index]);
             Choice::new(LATELY[index].0, &title)
         };
         let periods = (0..LATELY.len()).map(period).collect();
         let periods = Menu {
-            default: period(uptime::LISTED).value,
+            default: period(uptime::DEFAULT_PERIOD).value,
             ..Menu::new("period", "Uptime period", periods)
         };
         let always = [

@@ -10,9 +10,9 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::composed;
 use vigilmon_common::uptime::LATELY;
 
-use super::WORDS;
+use super::STATUSES;
 use super::order::Sort;
-use crate::http::pages::list::{Filter, Listed, contains};
+use crate::http::pages::list::{Filter, ListConfig, contains};
 use crate::http::pages::params::{Params, with_query};
 use crate::http::pages::uptime;
 
@@ -23,9 +23,9 @@ const COLLAPSED_MAX: usize = 60;
 /// Longer than any label with its value, in characters.
 const VALUE_MAX: usize = 270;
 
-static LISTED: Listed = Listed {
+static LIST: ListConfig = ListConfig {
     path: "/",
-    words: &WORDS,
+    statuses: &STATUSES,
 };
 
 /// A condition on one label.
@@ -116,7 +116,7 @@ impl OverviewQuery {
         let period = LATELY
             .iter()
             .position(|(word, _)| word.eq_ignore_ascii_case(period));
-        let filter = Filter::of(&LISTED, params);
+        let filter = Filter::of(&LIST, params);
         Self {
             text: filter.text,
             status: filter.status,
@@ -126,7 +126,7 @@ impl OverviewQuery {
             group,
             collapsed,
             sort: Sort::parse(params.one("sort")).unwrap_or_default(),
-            period: period.unwrap_or(uptime::LISTED),
+            period: period.unwrap_or(uptime::DEFAULT_PERIOD),
             page: filter.page,
         }
     }
@@ -135,7 +135,8 @@ impl OverviewQuery {
     pub(super) fn list_filter(&self) -> Filter {
         let labels = self.labels.iter().map(|label| ("label", label.parameter()));
         let sort = (self.sort != Sort::default()).then(|| self.sort.parameter());
-        let period = (self.period != uptime::LISTED).then(|| LATELY[self.period].0.to_owned());
+        let period =
+            (self.period != uptime::DEFAULT_PERIOD).then(|| LATELY[self.period].0.to_owned());
         let single = [
             ("type", self.kind.clone()),
             ("region", self.region.clone()),
@@ -148,7 +149,7 @@ impl OverviewQuery {
             .filter_map(|(name, value)| Some((name, value?)));
         let collapsed = self.collapsed.iter().map(|one| ("collapsed", one.clone()));
         Filter {
-            listed: &LISTED,
+            listed: &LIST,
             text: self.text.clone(),
             status: self.status,
             page: self.page,
@@ -171,7 +172,7 @@ impl OverviewQuery {
         let mut view = self.clone();
         view.page = 1;
         change(&mut view);
-        view.link(LISTED.path)
+        view.link(LIST.path)
     }
 
     /// The link to this view without any filter.
@@ -188,7 +189,7 @@ impl OverviewQuery {
         Self {
             collapsed: Vec::new(),
             sort: Sort::default(),
-            period: uptime::LISTED,
+            period: uptime::DEFAULT_PERIOD,
             page: 1,
             ..self.clone()
         }

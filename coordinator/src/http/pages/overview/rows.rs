@@ -14,14 +14,16 @@ use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, LATELY, Percent, Uptime};
 
-use super::WORDS;
+use super::STATUSES;
 use super::causes::Causes;
 use super::order::SortKey;
 use super::query::{LabelFilter, OverviewQuery};
 use super::selection::{SelectedGroup, Selection, worst};
 use crate::api::{Resources, Viewer};
 use crate::http::entity_tag;
-use crate::http::pages::format::{When, failing_since, measured, said, status_reason, vote};
+use crate::http::pages::format::{
+    HtmlTime, failing_since, format_latency, region_summary, status_reason, vote,
+};
 use crate::http::pages::history_bar::{HistoryBar, HistoryBars};
 use crate::http::pages::{PageError, uptime};
 
@@ -73,7 +75,7 @@ pub(super) struct Row {
     pub(super) status: &'static str,
     /// Down in some regions only.
     pub(super) failing: bool,
-    pub(super) since: When,
+    pub(super) since: HtmlTime,
     pub(super) bar: HistoryBar,
     pub(super) response_time: Option<String>,
     pub(super) uptime: String,
@@ -186,9 +188,9 @@ fn rows(
             target,
             status: view.status.as_str(),
             failing: failing_since(view).is_some(),
-            since: When::ongoing(failing_since(view).unwrap_or(view.since)),
+            since: HtmlTime::ongoing(failing_since(view).unwrap_or(view.since)),
             bar: bars.take(id),
-            response_time: readings.response_time.map(measured),
+            response_time: readings.response_time.map(format_latency),
             uptime: uptime::percentage(uptime.uptime()),
             observed: uptime.coverage().filter(|share| *share < Percent::ALL),
             why,
@@ -273,7 +275,7 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     let mut reasons: Vec<String> = Vec::new();
     let mut regions = Vec::new();
     for region in failing {
-        let reason = said(region);
+        let reason = region_summary(region);
         if !reasons.contains(&reason) {
             reasons.push(reason);
         }
@@ -299,7 +301,7 @@ impl Group {
     fn new(query: &OverviewQuery, key: &str, group: &SelectedGroup) -> Self {
         let (key_token, token) = (token(Some(key)), token(group.value.as_deref()));
         let total = group.counts.iter().sum();
-        let counts = WORDS.into_iter().zip(group.counts);
+        let counts = STATUSES.into_iter().zip(group.counts);
         let more = || {
             query.link_with(|view| {
                 view.group = None;
@@ -321,7 +323,7 @@ impl Group {
                 Some(value) => shortened(value, REASON_MAX),
                 None => format!("No {key} label"),
             },
-            state: WORDS[worst(&group.counts)],
+            state: STATUSES[worst(&group.counts)],
             counts: counts.filter(|(_, count)| *count > 0).collect(),
             total,
             more: (group.ids.len() < total).then(more),

@@ -46,7 +46,7 @@ fn render(
     incidents: &[Arc<Incident>],
 ) -> String {
     let every = Duration::from_secs(30);
-    let part = Part::new(period.0, span(period), every, regions, points, incidents);
+    let part = ChartSection::new(period.0, span(period), every, regions, points, incidents);
     part.render().unwrap()
 }
 
@@ -59,7 +59,7 @@ fn paths(html: &str, class: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_line_is_open_where_nothing_was_observed() {
+fn a_line_has_gaps_where_data_is_missing() {
     let (week, regions) = (LATELY[1], regions(1));
     let times: Vec<Time> = span(week).points().collect();
     let point = |n: usize| ((regions[0].0.clone(), times[n]), summary(&[100], 0));
@@ -81,7 +81,7 @@ fn a_monitor_that_is_checked_rarely_has_a_line_too() {
     let points = hourly.map(|at| ((regions[0].0.clone(), at), summary(&[100], 0)));
     let points: Points = points.collect();
     let line = |every| {
-        let part = Part::new(day.0, span(day), every, &regions, &points, &[]);
+        let part = ChartSection::new(day.0, span(day), every, &regions, &points, &[]);
         part.charts[0].median_line.matches('M').count()
     };
     assert_eq!(line(HOUR), 1);
@@ -93,13 +93,13 @@ fn an_axis_of_days_ends_with_today() {
     let late = Time::parse_rfc3339("2026-03-08T23:50:00Z").unwrap();
     for (word, length) in LATELY.into_iter().skip(1) {
         let span = SteppedSpan::last(length, late);
-        let part = Part::new(word, span, HOUR, &[], &Points::new(), &[]);
+        let part = ChartSection::new(word, span, HOUR, &[], &Points::new(), &[]);
         assert_eq!(part.axis[4], "8 Mar", "{word}");
     }
 }
 
 #[test]
-fn a_chart_with_values_takes_the_focus_and_says_the_newest() {
+fn a_chart_with_values_is_focusable_and_announces_the_newest() {
     let (quarter, regions) = (LATELY[3], regions(2));
     let point = |at: Time| ((regions[0].0.clone(), at), summary(&[84], 0));
     let points: Points = span(quarter).points().map(point).collect();
@@ -109,10 +109,10 @@ fn a_chart_with_values_takes_the_focus_and_says_the_newest() {
 }
 
 #[test]
-fn the_scale_is_of_round_numbers_with_units() {
+fn the_scale_uses_round_numbers_with_units() {
     let heights = |millis: u64| {
         let (step, count) = scale(Duration::from_millis(millis));
-        let all: Vec<_> = (0..=count).map(|n| height(step, n)).collect();
+        let all: Vec<_> = (0..=count).map(|n| grid_label(step, n)).collect();
         all.join(", ")
     };
     assert_eq!(heights(0), "0, 1 ms");
@@ -158,7 +158,7 @@ fn closed(mut log: IncidentLog, after: Duration) -> Arc<Incident> {
 }
 
 #[test]
-fn outages_shade_the_regions_that_they_were_in_however_short() {
+fn even_short_outages_shade_the_affected_regions() {
     let (quarter, regions) = (LATELY[3], regions(2));
     let minutes = Duration::from_mins;
     let incidents = [
@@ -195,7 +195,7 @@ fn an_outage_that_became_regional_shades_the_others_until_then() {
 }
 
 #[test]
-fn markup_in_a_name_is_text() {
+fn markup_in_a_name_is_escaped() {
     let mut regions = regions(1);
     regions[0].1 = "<script>alert(1)</script>\"&".to_owned();
     let at = span(LATELY[0]).from;
@@ -206,11 +206,14 @@ fn markup_in_a_name_is_text() {
 }
 
 #[test]
-fn what_failed_is_said_with_the_point() {
-    assert_eq!(said(&summary(&[84], 0)), "84 ms, p95 84 ms");
-    assert_eq!(said(&summary(&[84], 3)), "84 ms, p95 84 ms, 3 of 4 down");
-    assert_eq!(said(&summary(&[], 3)), "3 of 3 down");
-    assert_eq!(said(&summary(&[], 0)), "inconclusive");
+fn a_point_shows_its_failure_count() {
+    assert_eq!(format_summary(&summary(&[84], 0)), "84 ms, p95 84 ms");
+    assert_eq!(
+        format_summary(&summary(&[84], 3)),
+        "84 ms, p95 84 ms, 3 of 4 down"
+    );
+    assert_eq!(format_summary(&summary(&[], 3)), "3 of 3 down");
+    assert_eq!(format_summary(&summary(&[], 0)), "inconclusive");
 }
 
 #[test]
@@ -229,7 +232,7 @@ fn ninety_days_of_five_regions_are_below_60_kb() {
 }
 
 #[test]
-fn a_chart_is_kept_for_a_minute_and_no_longer() {
+fn a_chart_is_cached_for_one_minute() {
     let charts = Charts::default();
     let key = |n: u8| (MonitorId::from_bytes([n; 16]), "7d");
     let rendered = Rendered("x".into());
@@ -251,7 +254,7 @@ fn a_chart_is_kept_for_a_minute_and_no_longer() {
 fn a_young_monitor_shows_its_recent_checks_by_default() {
     let period = |span: &str, age| {
         let span = span.to_owned();
-        Asked { span }.period(age).map(|(word, _)| word)
+        PeriodQuery { span }.period(age).map(|(word, _)| word)
     };
     assert_eq!(period("", HOUR), None);
     assert_eq!(period("7d", HOUR), Some("7d"));

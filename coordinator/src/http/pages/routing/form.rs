@@ -13,15 +13,15 @@ use vigilmon_proto::v1;
 use super::LIST;
 use crate::api::route::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Viewer};
-use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
-use crate::http::pages::{PageResult, Pages, Wanted, see_other};
+use crate::http::pages::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
+use crate::http::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::http::pages::{PageResult, Pages, RenderMode, see_other};
 
 static LAYOUT: Layout = Layout {
     groups: &[
         Group {
             title: "",
-            looks: &[
+            fields: &[
                 look("name", "Name").like("critical").hint(""),
                 look("to", "Channels").channels().hint("These channels are notified immediately."),
                 look("severity", "Severities").hint("Select none to match all severities."),
@@ -32,7 +32,7 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Escalation",
-            looks: &[look("then", "Escalation steps").hint(
+            fields: &[look("then", "Escalation steps").hint(
                 "Notify more channels if the incident is not acknowledged. Delays are measured from the start of \
                  the incident and must increase with each step. Separate channels with commas.",
             ),
@@ -42,7 +42,7 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Advanced",
-            looks: &[
+            fields: &[
                 look("monitor", "Monitors and heartbeats")
                     .like("my-site")
                     .hint("Match only these monitors and heartbeats. One name per line."),
@@ -54,53 +54,61 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The empty form.
-pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
-    asking(&pages, &ctx, render_mode, None).begin()
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
+    form_request(&pages, &ctx, render_mode, None).initial_response()
 }
 
 /// Creates a route.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
-    Posted(sent): Sent,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    take(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
 }
 
 /// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
-    Ok(asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).begin())
+    Ok(form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).initial_response())
 }
 
 /// Updates a route, unless it was changed concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    take(asking, Given::sent(sent)).await
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
 }
 
 /// The form of a new route, or of a stored one.
-fn asking<'a>(
+fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     edited: Option<Stored<v1::Route>>,
-) -> Asking<'a, v1::Route> {
-    Asking {
+) -> FormRequest<'a, v1::Route> {
+    FormRequest {
         pages,
         ctx,
-        wanted: render_mode,
+        render_mode,
         here: "alerts",
         list: Link::to(LIST, "Routing"),
         can_try: false,
@@ -110,9 +118,9 @@ fn asking<'a>(
             kind: "",
             layout: &LAYOUT,
         },
-        about: match edited {
-            Some(stored) => About::Edited(stored),
-            None => About::New {
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
                 heading: "New route",
                 form: "/new/route".to_owned(),
                 kinds: Vec::new(),
@@ -140,14 +148,14 @@ fn path(id: impl Display) -> String {
     format!("{LIST}#r-{id}")
 }
 
-async fn take(form_request: Asking<'_, v1::Route>, values: Given) -> PageResult {
+async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValues) -> PageResult {
     if let Some(response) = form_request.skip_untouched(&values) {
         return Ok(response);
     }
     let mut problems = Problems::none();
     let route = form_request.read(&values, &mut problems);
-    if problems.is_empty() && form_request.is_late(&values) {
-        return form_request.too_late(values, &route);
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &route);
     }
     let named = v1::Route {
         name: form_request.name(&values, &mut problems),

@@ -4,11 +4,11 @@ use askama::Template;
 use axum::extract::{Query, State};
 use vigilmon_proto::{convert, v1};
 
-use super::HERE;
+use super::NAV_ITEM;
 use crate::api::{self, Admin};
-use crate::http::pages::format::When;
+use crate::http::pages::format::HtmlTime;
 use crate::http::pages::list::{Cursor, Paging};
-use crate::http::pages::{Frame, PageResult, Pages, Wanted};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode};
 
 #[derive(Template)]
 #[template(path = "pages/settings/audit.html", blocks = ["main"])]
@@ -19,21 +19,21 @@ struct AuditPage {
 }
 
 struct Row {
-    at: Option<When>,
+    at: Option<HtmlTime>,
     entry: v1::AuditEntry,
 }
 
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Query(cursor): Query<Cursor>,
 ) -> PageResult {
-    let frame = Frame::new(&pages, &ctx, HERE, "Audit log");
+    let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Audit log");
     let page_token = cursor.token();
     let listed = api::audit::list(&ctx, request!(ListAuditEntriesRequest { page_token })).await?;
     let row = |entry: v1::AuditEntry| Row {
-        at: entry.time.as_ref().map(convert::time).map(When::at),
+        at: entry.time.as_ref().map(convert::time).map(HtmlTime::at),
         entry,
     };
     let page = AuditPage {
@@ -41,5 +41,5 @@ pub(crate) async fn page(
         rows: listed.entries.into_iter().map(row).collect(),
         paging: cursor.paging("/settings/audit", &listed.next_page_token),
     };
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }

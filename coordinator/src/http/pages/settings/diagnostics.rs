@@ -9,12 +9,12 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::v1::{self, FindingLevel};
 
-use super::HERE;
+use super::NAV_ITEM;
 use crate::api::{self, Operator, Viewer};
 use crate::http::pages::code_spans::CodeSpans;
 use crate::http::pages::form_page::Link;
-use crate::http::pages::format::When;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted};
+use crate::http::pages::format::HtmlTime;
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode};
 
 #[derive(Template)]
 #[template(path = "pages/settings/diagnostics.html", blocks = ["main"])]
@@ -27,7 +27,7 @@ struct DiagnosticsPage {
 struct Report {
     summary: String,
     version: String,
-    time: When,
+    time: HtmlTime,
     /// The most severe first.
     rows: Vec<Row>,
 }
@@ -44,15 +44,19 @@ struct Row {
     link: Option<Link>,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> PageResult {
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> PageResult {
     Operator::try_from(&ctx)?;
-    let frame = Frame::new(&pages, &ctx, HERE, "Diagnostics");
+    let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Diagnostics");
     let report = match render_mode.part {
         true => None,
         false => Some(Report::run(ctx).await?),
     };
     let page = DiagnosticsPage { frame, report };
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 impl Report {
@@ -76,7 +80,7 @@ impl Report {
         Ok(Self {
             summary,
             version: response.version,
-            time: When::ago(ctx.now()),
+            time: HtmlTime::ago(ctx.now()),
             rows,
         })
     }

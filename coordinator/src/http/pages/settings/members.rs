@@ -10,13 +10,13 @@ use serde::Deserialize;
 use vigilmon_common::account::Email;
 use vigilmon_proto::v1;
 
-use super::{FormErrors, HERE, parse_role, role_name};
+use super::{FormErrors, NAV_ITEM, parse_role, role_name};
 use crate::api::{self, Admin, ApiError};
 use crate::http::pages::fields::sentences;
-use crate::http::pages::form_page::of_fields;
+use crate::http::pages::form_page::field_problems;
 use crate::http::pages::list::{Cursor, Paging};
 use crate::http::pages::project_path::LeavesProject;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 const LIST: &str = "/settings/members";
 
@@ -54,7 +54,7 @@ struct MembersPage {
 
 impl MembersPage {
     async fn load(pages: &Pages, ctx: &Admin, cursor: &Cursor) -> api::Result<Self> {
-        let frame = Frame::new(pages, ctx, HERE, "Members");
+        let frame = Frame::new(pages, ctx, NAV_ITEM, "Members");
         let page_token = cursor.token();
         let listed = api::member::list(ctx, request!(ListMembersRequest { page_token })).await?;
         let row = |member: v1::Member| Row {
@@ -82,17 +82,17 @@ impl MembersPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Query(cursor): Query<Cursor>,
 ) -> PageResult {
     let page = MembersPage::load(&pages, &ctx, &cursor).await?;
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn invite(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Form(input): Form<Input>,
 ) -> PageResult {
     let request = request!(CreateInvitationRequest {
@@ -108,16 +108,16 @@ pub(crate) async fn invite(
             let (message, remedy) = ("is already a member", "change the role in the list below");
             page.errors.0.add("email", message, remedy);
         }
-        Err(error) => (page.input, page.errors) = (input, FormErrors(of_fields(error)?)),
+        Err(error) => (page.input, page.errors) = (input, FormErrors(field_problems(error)?)),
     }
-    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 
 pub(crate) async fn set_role(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Form(input): Form<Input>,
 ) -> PageResult {
     let role = parse_role(&input.role);
@@ -136,7 +136,7 @@ pub(crate) async fn set_role(
 pub(crate) async fn remove(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Form(input): Form<Input>,
 ) -> PageResult {
     let leaves = is_self(&ctx, &input.email);
@@ -148,7 +148,7 @@ pub(crate) async fn remove(
     if !leaves && !warnings.is_empty() {
         let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
         page.warnings = warnings;
-        return Ok(render_mode.answer(&page.frame, &page, &page.as_main()));
+        return Ok(render_mode.respond(&page.frame, &page, &page.as_main()));
     }
     Ok(match leaves {
         true => (Extension(LeavesProject), see_other("/")).into_response(),
@@ -157,13 +157,18 @@ pub(crate) async fn remove(
 }
 
 /// The list with the reason why a change is not allowed. Other errors get an error page.
-async fn rejected(pages: &Pages, ctx: &Admin, render_mode: &Wanted, error: ApiError) -> PageResult {
+async fn rejected(
+    pages: &Pages,
+    ctx: &Admin,
+    render_mode: &RenderMode,
+    error: ApiError,
+) -> PageResult {
     let ApiError::Rejected { message, hint } = &error else {
         return Err(error.into());
     };
     let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
     page.rejection = Some(sentences(message, hint));
-    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((StatusCode::CONFLICT, response).into_response())
 }
 

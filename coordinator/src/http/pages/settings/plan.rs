@@ -6,9 +6,9 @@ use axum::response::Response;
 use vigilmon_common::duration;
 use vigilmon_common::project::quota::Quota;
 
-use super::HERE;
+use super::NAV_ITEM;
 use crate::api::Viewer;
-use crate::http::pages::{Frame, Pages, Wanted};
+use crate::http::pages::{Frame, Pages, RenderMode};
 
 #[derive(Template)]
 #[template(path = "pages/settings/plan.html", blocks = ["main"])]
@@ -23,8 +23,12 @@ struct Row {
     quota: Quota,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: Wanted) -> Response {
-    let frame = Frame::new(&pages, &ctx, HERE, "Plan and usage");
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> Response {
+    let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Plan and usage");
     let usage = ctx.usage();
     let resources = usage.resources.into_iter();
     let resources = resources.map(|(resource, quota)| (resource.label(), quota));
@@ -37,5 +41,5 @@ pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, render_mode: W
             .map(|(label, quota)| Row { label, quota })
             .collect(),
     };
-    render_mode.answer(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }

@@ -11,11 +11,11 @@ use vigilmon_common::redact::contains_token;
 use vigilmon_common::time::Time;
 use vigilmon_proto::{convert, v1};
 
-use super::{FormErrors, HERE, parse_role, role_name};
+use super::{FormErrors, NAV_ITEM, parse_role, role_name};
 use crate::api::{self, Admin};
-use crate::http::pages::form_page::{of_fields, submit};
-use crate::http::pages::format::When;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::http::pages::form_page::{field_problems, submit};
+use crate::http::pages::format::HtmlTime;
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -30,8 +30,8 @@ struct Row {
     label: String,
     role: &'static str,
     state: &'static str,
-    created: Option<When>,
-    expires: Option<When>,
+    created: Option<HtmlTime>,
+    expires: Option<HtmlTime>,
 }
 
 #[derive(Template)]
@@ -47,7 +47,7 @@ struct TokensPage {
 
 impl TokensPage {
     async fn load(pages: &Pages, ctx: &Admin) -> api::Result<Self> {
-        let frame = Frame::new(pages, ctx, HERE, "API tokens");
+        let frame = Frame::new(pages, ctx, NAV_ITEM, "API tokens");
         let listed = api::token::list(ctx, v1::ListTokensRequest::default()).await?;
         let now = ctx.now();
         let mut rows: Vec<Row> = listed.tokens.into_iter().map(|it| row(it, now)).collect();
@@ -62,15 +62,19 @@ impl TokensPage {
     }
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Admin, render_mode: Wanted) -> PageResult {
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    render_mode: RenderMode,
+) -> PageResult {
     let page = TokensPage::load(&pages, &ctx).await?;
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn create(
     State(pages): State<Pages>,
     ctx: Admin,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Form(mut input): Form<Input>,
 ) -> PageResult {
     let mut problems = Problems::none();
@@ -89,10 +93,10 @@ pub(crate) async fn create(
             if contains_token(&input.label) {
                 input.label.clear();
             }
-            (page.input, page.errors) = (input, FormErrors(of_fields(error)?));
+            (page.input, page.errors) = (input, FormErrors(field_problems(error)?));
         }
     }
-    let response = render_mode.answer(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 
@@ -117,8 +121,12 @@ fn row(token: v1::Token, now: Time) -> Row {
             (None, Some(at)) if at <= now => "expired",
             (None, _) => "active",
         },
-        created: token.create_time.as_ref().map(convert::time).map(When::at),
-        expires: expires.map(When::at),
+        created: token
+            .create_time
+            .as_ref()
+            .map(convert::time)
+            .map(HtmlTime::at),
+        expires: expires.map(HtmlTime::at),
         id: token.id,
         label: token.label,
     }

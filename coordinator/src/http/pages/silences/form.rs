@@ -11,18 +11,18 @@ use vigilmon_proto::v1;
 use super::{DEFAULT_DURATION, LIST};
 use crate::api::silence::{create, validate_create};
 use crate::api::{Editor, Object, not_found};
-use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look};
+use crate::http::pages::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
 use crate::http::pages::filter_form::watched_name;
-use crate::http::pages::form_page::{About, Asking, FILL, Link, of_fields, submit};
+use crate::http::pages::form_page::{FILL, FormMode, FormRequest, Link, field_problems, submit};
 use crate::http::pages::params::Params;
-use crate::http::pages::{PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{PageResult, Pages, RenderMode, see_other};
 
 #[rustfmt::skip] // One or two lines per field.
 static LAYOUT: Layout = Layout {
     groups: &[
         Group {
             title: "",
-            looks: &[
+            fields: &[
                 look("name", "Name").like("db-upgrade").hint(""),
                 look("scope", "Applies to")
                     .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
@@ -46,7 +46,7 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Advanced",
-            looks: &[
+            fields: &[
                 look("cron", "Cron expression").short()
                     .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
                 look("severity", "Severities").hint("Select none to hold notifications of all severities."),
@@ -93,7 +93,7 @@ impl Kind {
 pub(crate) async fn new_silence(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> Response {
     SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence).begin(&params)
@@ -102,7 +102,7 @@ pub(crate) async fn new_silence(
 pub(crate) async fn new_maintenance(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> Response {
     SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance).begin(&params)
@@ -111,38 +111,38 @@ pub(crate) async fn new_maintenance(
 pub(crate) async fn add_silence(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
-    Posted(sent): Sent,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence);
-    form.save(Given::sent(sent)).await
+    form.save(FormValues::from_pairs(sent)).await
 }
 
 pub(crate) async fn add_maintenance(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
-    Posted(sent): Sent,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance);
-    form.save(Given::sent(sent)).await
+    form.save(FormValues::from_pairs(sent)).await
 }
 
 struct SilenceForm<'a> {
-    asking: Asking<'a, v1::SilenceDefinition>,
+    form_request: FormRequest<'a, v1::SilenceDefinition>,
     kind: Kind,
 }
 
 impl<'a> SilenceForm<'a> {
-    fn new(pages: &'a Pages, ctx: &'a Editor, render_mode: Wanted, kind: Kind) -> Self {
+    fn new(pages: &'a Pages, ctx: &'a Editor, render_mode: RenderMode, kind: Kind) -> Self {
         let (heading, table) = match kind {
             Kind::Silence => ("New silence", &SILENCE),
             Kind::Maintenance => ("New maintenance window", &MAINTENANCE),
         };
-        let form_request = Asking {
+        let form_request = FormRequest {
             pages,
             ctx,
-            wanted: render_mode,
+            render_mode,
             here: "alerts",
             list: Link::to(LIST, "Silences"),
             can_try: false,
@@ -153,28 +153,28 @@ impl<'a> SilenceForm<'a> {
                 kind: "",
                 layout: &LAYOUT,
             },
-            about: About::New {
+            mode: FormMode::New {
                 heading,
                 form: kind.link(kind).path,
                 kinds: vec![Kind::Silence.link(kind), Kind::Maintenance.link(kind)],
                 like: None,
             },
         };
-        Self { asking: form_request, kind }
+        Self { form_request, kind }
     }
 
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
-        let name = |reference: &str| watched_name(self.asking.ctx, reference);
-        let mut values = Given::default();
+        let name = |reference: &str| watched_name(self.form_request.ctx, reference);
+        let mut values = FormValues::default();
         values.set("for", DEFAULT_DURATION);
         values.set_lines("monitor", params.all("monitor").map(name).collect());
         values.set_lines("labels", params.all("label").map(str::to_owned).collect());
         self.render(&values, &Problems::none())
     }
 
-    fn render(&self, values: &Given, problems: &Problems) -> Response {
-        let mut page = self.asking.page(values, problems);
+    fn render(&self, values: &FormValues, problems: &Problems) -> Response {
+        let mut page = self.form_request.page(values, problems);
         if self.kind == Kind::Silence {
             // Only configuration files can name a silence.
             page.fields.remove("name");
@@ -183,30 +183,40 @@ impl<'a> SilenceForm<'a> {
         // In a rejected form, an empty time zone was submitted and means UTC.
         if problems.is_empty() {
             page.fields.default_to_local_zone("tz");
-            page.fields.begin();
+            page.fields.focus_first();
         }
-        page.answer(&self.asking.wanted)
+        page.respond(&self.form_request.render_mode)
     }
 
-    async fn save(self, mut values: Given) -> PageResult {
+    async fn save(self, mut values: FormValues) -> PageResult {
         let mut problems = Problems::none();
         if values.take("do").as_deref() == Some(FILL) {
             return Ok(self.render(&values, &problems));
         }
         let request = self.request(values.clone(), &mut problems);
-        match submit(self.asking.ctx, problems, request, validate_create, create).await {
+        match submit(
+            self.form_request.ctx,
+            problems,
+            request,
+            validate_create,
+            create,
+        )
+        .await
+        {
             Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
-            Err(error) => Ok(self.render(&values, &in_form_wording(&values, &of_fields(error)?))),
+            Err(error) => {
+                Ok(self.render(&values, &in_form_wording(&values, &field_problems(error)?)))
+            }
         }
     }
 
-    fn request(&self, mut values: Given, problems: &mut Problems) -> v1::CreateSilenceRequest {
+    fn request(&self, mut values: FormValues, problems: &mut Problems) -> v1::CreateSilenceRequest {
         let applies_to_all = values.one("scope") == "all";
         if applies_to_all {
             values.set_lines("monitor", Vec::new());
             values.set_lines("labels", Vec::new());
         }
-        let silence = self.asking.read(&values, problems);
+        let silence = self.form_request.read(&values, problems);
         let names = silence.monitors.iter().flat_map(|line| line.split(','));
         let names = names.map(str::trim).filter(|name| !name.is_empty());
         let matchers = v1::SilenceMatch {
@@ -244,7 +254,7 @@ impl<'a> SilenceForm<'a> {
 
 /// The field and the error for a silence that would never be active. The API reports every cause at
 /// the duration or the end time.
-fn never_active(values: &Given, problem: &Problem) -> (&'static str, &'static str) {
+fn never_active(values: &FormValues, problem: &Problem) -> (&'static str, &'static str) {
     let is_zero = duration::parse(values.one("for").trim()).is_ok_and(|length| length.is_zero());
     if is_zero {
         ("for", "the duration must be greater than zero")
@@ -260,7 +270,7 @@ fn never_active(values: &Given, problem: &Problem) -> (&'static str, &'static st
     }
 }
 
-fn in_form_wording(values: &Given, problems: &Problems) -> Problems {
+fn in_form_wording(values: &FormValues, problems: &Problems) -> Problems {
     let reword = |text: &str| {
         let phrases = FORM_WORDING.iter();
         phrases.fold(text.to_owned(), |text, (cli, form)| text.replace(cli, form))

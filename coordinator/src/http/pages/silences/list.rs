@@ -22,11 +22,11 @@ use vigilmon_common::time::Time;
 use super::LIST;
 use crate::api::{self, Editor, Viewer};
 use crate::http::pages::fields::title;
-use crate::http::pages::format::{When, lasting};
-use crate::http::pages::guard::own_path;
+use crate::http::pages::format::{HtmlTime, format_duration};
+use crate::http::pages::guard::safe_redirect_path;
 use crate::http::pages::list::{self, LONG_PAGE, Pager};
 use crate::http::pages::params::Params;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 /// The number of ended silences that are listed.
 const ENDED_MAX: usize = 10;
@@ -121,8 +121,8 @@ struct Row {
     /// Whether `scope` does not already list them.
     lists_matches: bool,
     recurrence: Option<String>,
-    starts: When,
-    ends: When,
+    starts: HtmlTime,
+    ends: HtmlTime,
     length: String,
     /// The time zone, if its clocks change during the window.
     clock_change: Option<String>,
@@ -149,9 +149,9 @@ impl Row {
             lists_matches: !silence.labels.is_empty() || matches.len() < silence.monitors.len(),
             matches: abbreviated(matches),
             recurrence: recurrence(&silence.schedule),
-            starts: When::at(window.starts_at),
-            ends: When::at(window.ends_at),
-            length: lasting(window.ends_at.since(window.starts_at)),
+            starts: HtmlTime::at(window.starts_at),
+            ends: HtmlTime::at(window.ends_at),
+            length: format_duration(window.ends_at.since(window.starts_at)),
             clock_change: entry.has_clock_change().then(|| silence.time_zone.clone()),
         }
     }
@@ -245,7 +245,7 @@ struct SilencesPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     params: Params,
 ) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Silences");
@@ -283,7 +283,7 @@ pub(crate) async fn page(
         sections,
         pager: shown.pager(|page| format!("{LIST}?page={page}")),
     };
-    render_mode.answer(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
 /// Ends a silence, or deletes one that has not started, and returns to the page with the button.
@@ -310,7 +310,7 @@ pub(crate) async fn end(
 fn page_below(base: &str, url: &str) -> Option<String> {
     let url = Url::parse(url).ok()?;
     let page = url[Position::BeforePath..Position::AfterQuery].strip_prefix(base)?;
-    (own_path(page) == page).then(|| page.to_owned())
+    (safe_redirect_path(page) == page).then(|| page.to_owned())
 }
 
 #[cfg(test)]

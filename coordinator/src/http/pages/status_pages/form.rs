@@ -10,9 +10,11 @@ use vigilmon_proto::v1;
 use super::{LIST, path};
 use crate::api::status_page::{create, update, validate_create, validate_update};
 use crate::api::{self, Editor, Resources, Viewer};
-use crate::http::pages::fields::{Form, Given, Group, Layout, Sent, look, watched_names};
-use crate::http::pages::form_page::{About, Asking, Link, Stored, submit, version};
-use crate::http::pages::{PageResult, Pages, Wanted, see_other};
+use crate::http::pages::fields::{
+    Form, FormValues, Group, Layout, SubmittedForm, look, watched_names,
+};
+use crate::http::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::http::pages::{PageResult, Pages, RenderMode, see_other};
 
 /// A new page shows all monitors and heartbeats, unless there are more than this.
 const PROPOSED_MAX: usize = 20;
@@ -24,11 +26,11 @@ static LAYOUT: Layout = Layout {
     groups: &[
         Group {
             title: "",
-            looks: &[
+            fields: &[
                 look("title", "Title").like("Acme").short().hint("Shown at the top of the page."),
                 look("name", "URL slug")
                     .like("acme")
-                    .made_of("title")
+                    .derived_from("title")
                     .short()
                     .hint("Lowercase letters (a-z), digits and hyphens."),
                 look(ENTRIES, "Entries")
@@ -42,14 +44,14 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Appearance and language",
-            looks: &[
+            fields: &[
                 look("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
                 look("accent", "Accent color")
                     .like("#1f5f8b")
                     .colour()
                     .hint("Background color of the header. The title is white."),
                 look("language", "Language")
-                    .called(&[
+                    .option_labels(&[
                         ("en", "English"),
                         ("de", "Deutsch"),
                         ("fr", "Français"),
@@ -61,13 +63,13 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Password protection",
-            looks: &[look(PASSWORD, "Password")
+            fields: &[look(PASSWORD, "Password")
                 .password()
                 .hint("Visitors must enter it to view the page, its feed and its badges. Without one, the page is public.")],
         },
         Group {
             title: "Email subscriptions",
-            looks: &[
+            fields: &[
                 look("subscriptions", "Let visitors subscribe")
                     .hint("Subscribers receive posts, maintenance announcements and outages. Requires an SMTP server."),
                 look("notify_after", "Notify after")
@@ -76,7 +78,7 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Advanced",
-            looks: &[look("host", "Custom domain")
+            fields: &[look("host", "Custom domain")
                 .like("status.example.com")
                 .hint("This hostname serves only the status page, not the dashboard.")],
         },
@@ -84,13 +86,17 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The form for a new page, prefilled with the monitors and heartbeats.
-pub(crate) async fn new(State(pages): State<Pages>, ctx: Editor, render_mode: Wanted) -> Response {
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
     let proposal = proposal(&ctx.resources());
-    asking(&pages, &ctx, render_mode, None).begin_with(&proposal)
+    form_request(&pages, &ctx, render_mode, None).prefilled_response(&proposal)
 }
 
-fn proposal(directory: &Resources) -> Given {
-    let mut values = Given::default();
+fn proposal(directory: &Resources) -> FormValues {
+    let mut values = FormValues::default();
     let names: Vec<String> = watched_names(directory).take(PROPOSED_MAX + 1).collect();
     if names.len() <= PROPOSED_MAX {
         values.set_lines(ENTRIES, names);
@@ -102,45 +108,49 @@ fn proposal(directory: &Resources) -> Given {
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
-    Posted(sent): Sent,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    take(asking(&pages, &ctx, render_mode, None), Given::sent(sent)).await
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
 }
 
 /// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
-    Ok(asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).begin())
+    Ok(form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).initial_response())
 }
 
 /// Updates a status page, unless it was changed concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): Sent,
+    Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = asking(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    take(asking, Given::sent(sent)).await
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
 }
 
 /// The form of a new page, or of a stored one.
-fn asking<'a>(
+fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     edited: Option<Stored<v1::StatusPage>>,
-) -> Asking<'a, v1::StatusPage> {
-    Asking {
+) -> FormRequest<'a, v1::StatusPage> {
+    FormRequest {
         pages,
         ctx,
-        wanted: render_mode,
+        render_mode,
         here: "status-pages",
         list: Link::to(LIST, "Status pages"),
         can_try: false,
@@ -150,9 +160,9 @@ fn asking<'a>(
             kind: "",
             layout: &LAYOUT,
         },
-        about: match edited {
-            Some(stored) => About::Edited(stored),
-            None => About::New {
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
                 heading: "New status page",
                 form: "/new/status-page".to_owned(),
                 kinds: Vec::new(),
@@ -174,10 +184,12 @@ fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::StatusPage>> {
     })
 }
 
-async fn take(form_request: Asking<'_, v1::StatusPage>, mut values: Given) -> PageResult {
+async fn handle_form(
+    form_request: FormRequest<'_, v1::StatusPage>,
+    mut values: FormValues,
+) -> PageResult {
     let mut problems = Problems::none();
-    let is_private =
-        matches!(&form_request.about, About::Edited(stored) if !stored.message.password().is_empty());
+    let is_private = matches!(&form_request.mode, FormMode::Edited(stored) if !stored.message.password().is_empty());
     let password = values.resolve_password(PASSWORD, is_private, &mut problems);
     if let Some(response) = form_request.skip_untouched(&values) {
         return Ok(response);
@@ -188,8 +200,8 @@ async fn take(form_request: Asking<'_, v1::StatusPage>, mut values: Given) -> Pa
             .read(&values, &mut problems)
             .with_explicit_subscriptions()
     };
-    if problems.is_empty() && form_request.is_late(&values) {
-        return form_request.too_late(values, &page);
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &page);
     }
     let named = v1::StatusPage {
         name: form_request.name(&values, &mut problems),

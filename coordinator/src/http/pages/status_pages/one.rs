@@ -15,12 +15,12 @@ use vigilmon_proto::v1;
 
 use super::{LIST, Row, path};
 use crate::api::{self, Editor, PublicPage, Standing, Viewer};
-use crate::http::pages::fields::in_words;
-use crate::http::pages::form_page::of_fields;
-use crate::http::pages::format::When;
+use crate::http::pages::fields::format_problem;
+use crate::http::pages::form_page::field_problems;
+use crate::http::pages::format::HtmlTime;
 use crate::http::pages::incident::subject_path;
-use crate::http::pages::monitor::actions::Sure;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other, unconfirmed};
+use crate::http::pages::monitor::actions::ConfirmationForm;
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
 
 /// A monitor or heartbeat on the page.
 struct Entry {
@@ -31,7 +31,7 @@ struct Entry {
     inner: Option<String>,
     path: String,
     status: &'static str,
-    since: Option<When>,
+    since: Option<HtmlTime>,
 }
 
 /// A snippet that links to the page from the user's documentation.
@@ -41,18 +41,18 @@ struct Snippet {
     text: String,
 }
 
-struct Told {
+struct PostRow {
     number: u64,
-    at: When,
+    at: HtmlTime,
     status: &'static str,
     text: String,
 }
 
-impl Told {
+impl PostRow {
     fn of(post: &Post) -> Self {
         Self {
             number: post.number,
-            at: When::at(post.at),
+            at: HtmlTime::at(post.at),
             status: post.status.as_str(),
             text: post.text.clone(),
         }
@@ -65,7 +65,7 @@ impl Told {
 
 /// The input and errors of the form for a new post.
 #[derive(Default, Deserialize)]
-pub(crate) struct Written {
+pub(crate) struct PostForm {
     #[serde(default)]
     status: String,
     #[serde(default)]
@@ -74,42 +74,42 @@ pub(crate) struct Written {
     problems: Problems,
 }
 
-impl Written {
+impl PostForm {
     /// The errors of a field.
     fn wrong(&self, field: &str) -> String {
         let all = self.problems.as_slice().iter();
-        let own = all.filter(|one| one.field == field).map(in_words);
+        let own = all.filter(|one| one.field == field).map(format_problem);
         own.collect::<Vec<_>>().join("\n")
     }
 }
 
 #[derive(Template)]
 #[template(path = "pages/status_page.html", blocks = ["main"])]
-struct OnePage {
+struct DetailPage {
     frame: Frame,
     row: Row,
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
-    written: Written,
+    written: PostForm,
     /// Newest first.
-    posts: Vec<Told>,
+    posts: Vec<PostRow>,
 }
 
 /// The detail page of a status page, by name or ID.
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
     let one = ctx.status_page(&reference)?;
-    let page = OnePage::of(frame, &ctx, &one, Written::default());
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    let page = DetailPage::of(frame, &ctx, &one, PostForm::default());
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
-impl OnePage {
-    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut written: Written) -> Self {
+impl DetailPage {
+    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut written: PostForm) -> Self {
         if written.status.is_empty() {
             // Default to the status of the open notice, or start a new notice.
             let last = open_notice(&one.posts).and_then(<[Post]>::last);
@@ -123,7 +123,7 @@ impl OnePage {
             row,
             entries: entries(ctx, one),
             written,
-            posts: one.posts.iter().rev().map(Told::of).collect(),
+            posts: one.posts.iter().rev().map(PostRow::of).collect(),
         }
     }
 }
@@ -185,7 +185,7 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
             inner: Some(name.to_string()).filter(|name| *name != entry.name),
             path: subject_path(id, &directory)?,
             status: standing.map_or("unknown", |one| one.status.as_str()),
-            since: standing.map(|one| When::ongoing(one.since)),
+            since: standing.map(|one| HtmlTime::ongoing(one.since)),
         })
     };
     entries.iter().zip(standing).filter_map(entry).collect()
@@ -195,9 +195,9 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
 pub(crate) async fn post(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
-    Form(written): Form<Written>,
+    Form(written): Form<PostForm>,
 ) -> PageResult {
     let one = ctx.status_page(&reference)?;
     let mut known = PostStatus::ALL.into_iter();
@@ -224,19 +224,19 @@ pub(crate) async fn post(
     };
     let problems = match posted {
         Ok(_) => return Ok(see_other(&format!("{}#posts", path(one.page.id)))),
-        Err(error) => of_fields(error)?,
+        Err(error) => field_problems(error)?,
     };
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
-    let written = Written {
+    let written = PostForm {
         problems,
         ..written
     };
-    let page = OnePage::of(frame, &ctx, &one, written);
-    let page = render_mode.answer(&page.frame, &page, &page.as_main());
+    let page = DetailPage::of(frame, &ctx, &one, written);
+    let page = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
 }
 
-pub(crate) async fn take_back(
+pub(crate) async fn delete_post(
     ctx: Editor,
     Path((reference, number)): Path<(String, u64)>,
 ) -> PageResult {
@@ -253,9 +253,9 @@ pub(crate) async fn take_back(
 pub(crate) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,
-    Form(form): Form<Sure>,
+    Form(form): Form<ConfirmationForm>,
 ) -> PageResult {
-    if !form.is_given() {
+    if !form.is_confirmed() {
         return Ok(unconfirmed("status page"));
     }
     let request = request!(DeleteStatusPageRequest { r#ref: reference });
@@ -268,7 +268,7 @@ mod tests {
     use super::badge;
 
     #[test]
-    fn a_badge_is_found_below_its_page_whatever_the_entry_is_called() {
+    fn a_badge_url_is_below_its_page_for_any_entry_name() {
         let below = |page, entry| badge(page, entry).unwrap();
         assert_eq!(
             below("https://example.org/ops/status/acme", "Public API (v2)?"),

@@ -8,9 +8,9 @@ use vigilmon_proto::{convert, v1};
 
 use super::path;
 use crate::api::{self, ApiError, Editor, Object};
-use crate::http::pages::format::When;
+use crate::http::pages::format::HtmlTime;
 use crate::http::pages::params::with_query;
-use crate::http::pages::{Frame, PageResult, Pages, Wanted, see_other};
+use crate::http::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 /// The search text and the page token of the list.
 #[derive(Default, Deserialize)]
@@ -32,7 +32,7 @@ pub(crate) struct Removal {
 struct Row {
     email: String,
     is_confirmed: bool,
-    since: Option<When>,
+    since: Option<HtmlTime>,
 }
 
 struct Paging {
@@ -58,7 +58,7 @@ struct SubscribersPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Editor,
-    render_mode: Wanted,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
     Query(view): Query<View>,
 ) -> PageResult {
@@ -72,7 +72,11 @@ pub(crate) async fn page(
     let listed = api::subscriber::list(&ctx, request).await?;
     let row = |subscriber: v1::Subscriber| Row {
         is_confirmed: subscriber.state() == v1::SubscriberState::Confirmed,
-        since: subscriber.since.as_ref().map(convert::time).map(When::at),
+        since: subscriber
+            .since
+            .as_ref()
+            .map(convert::time)
+            .map(HtmlTime::at),
         email: subscriber.email,
     };
     let (path, next) = (path(public.page.id), listed.next_page_token);
@@ -90,7 +94,7 @@ pub(crate) async fn page(
         path,
         view,
     };
-    Ok(render_mode.answer(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn remove(

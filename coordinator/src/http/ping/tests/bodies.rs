@@ -4,11 +4,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use vigilmon_common::heartbeat::{BODY_KEPT_MAX, Signal};
 
-use crate::http::testkit::{Answer, PATIENCE, Scene};
+use crate::http::testkit::{Fixture, TEST_TIMEOUT, TestResponse};
 
 #[tokio::test]
-async fn a_body_is_kept_whatever_it_calls_itself() {
-    let scene = Scene::start().await;
+async fn a_body_is_stored_with_any_content_type() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let multipart = "content-type: multipart/form-data; boundary=x\r\ncontent-length: 9\r\n";
     let broken = "content-type: ;;=\\\u{e9}/\r\ncontent-length: 9\r\n";
@@ -35,8 +35,8 @@ async fn a_body_is_kept_whatever_it_calls_itself() {
 }
 
 #[tokio::test]
-async fn a_long_body_is_no_reason_to_refuse() {
-    let scene = Scene::start().await;
+async fn a_long_body_is_accepted() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     for size in [5_000_000, 10_000_000] {
         let headers = format!("content-length: {size}\r\n");
@@ -62,8 +62,8 @@ async fn a_long_body_is_no_reason_to_refuse() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_before_it_sends_is_told_to() {
-    let scene = Scene::start().await;
+async fn expect_100_continue_is_supported() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let mut stream = TcpStream::connect(scene.address).await.unwrap();
     let head = |path: &str| {
@@ -79,7 +79,7 @@ async fn a_client_that_asks_before_it_sends_is_told_to() {
     stream.write_all(b"done").await.unwrap();
     let mut rest = String::new();
     stream.read_to_string(&mut rest).await.unwrap();
-    assert_eq!(Answer::read(&rest).body, "OK");
+    assert_eq!(TestResponse::read(&rest).body, "OK");
     let refused = scene.send(head("/ping/nobody").as_bytes()).await;
     assert_eq!(refused.status, 404, "nothing is sent in vain");
     assert_eq!(scene.pings(made.id).await[0].body_size, 4);
@@ -87,8 +87,8 @@ async fn a_client_that_asks_before_it_sends_is_told_to() {
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_in_the_middle_has_pinged() {
-    let scene = Scene::start().await;
+async fn a_ping_counts_if_the_client_disconnects_mid_body() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let mut stream = TcpStream::connect(scene.address).await.unwrap();
     let head = format!(
@@ -102,7 +102,7 @@ async fn a_client_that_goes_away_in_the_middle_has_pinged() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, stored)
+    tokio::time::timeout(TEST_TIMEOUT, stored)
         .await
         .expect("it counts");
     let ping = scene.pings(made.id).await.remove(0);
@@ -114,8 +114,8 @@ async fn a_client_that_goes_away_in_the_middle_has_pinged() {
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_come_keeps_no_ping_waiting() {
-    let scene = Scene::start().await;
+async fn a_stalled_body_does_not_block_the_ping() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     tokio::time::pause();
     let answer = scene.post(&made, "content-length: 100\r\n", b"half").await;
@@ -128,8 +128,8 @@ async fn a_body_that_does_not_come_keeps_no_ping_waiting() {
 }
 
 #[tokio::test]
-async fn a_body_that_reports_a_failure_is_one_and_a_log_is_a_log() {
-    let scene = Scene::start().await;
+async fn a_failure_report_in_the_body_is_distinguished_from_a_log() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let json = "content-type: application/json\r\n";
     let form = "content-type: application/x-www-form-urlencoded\r\n";
@@ -152,8 +152,8 @@ async fn a_body_that_reports_a_failure_is_one_and_a_log_is_a_log() {
 }
 
 #[tokio::test]
-async fn a_message_in_the_query_stands_before_the_body() {
-    let scene = Scene::start().await;
+async fn a_query_message_is_prepended_to_the_body() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}?status=down&msg=disk+full", made.token);
     let request = format!(
@@ -169,7 +169,7 @@ async fn a_message_in_the_query_stands_before_the_body() {
 
 #[tokio::test]
 async fn the_end_of_a_long_log_is_stored_and_quoted_in_the_failure() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     for (number, lines) in [(1, 1_500), (2, 100_000)] {
         let log = format!(
@@ -200,7 +200,7 @@ async fn the_end_of_a_long_log_is_stored_and_quoted_in_the_failure() {
 
 #[tokio::test]
 async fn a_failure_after_a_very_long_log_in_the_same_body_is_a_failure() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let cases = [
         (

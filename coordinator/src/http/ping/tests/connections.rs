@@ -7,12 +7,12 @@ use tokio::net::TcpStream;
 use vigilmon_common::heartbeat::{HeartbeatDraft, HeartbeatStatus};
 use vigilmon_runtime::clock::by_timers;
 
-use crate::http::testkit::{Answer, PATIENCE, PLACES, Scene};
+use crate::http::testkit::{CONNECTION_LIMIT, Fixture, TEST_TIMEOUT, TestResponse};
 
 async fn whole(stream: &mut TcpStream) -> String {
     let mut text = String::new();
     let read = stream.read_to_string(&mut text);
-    tokio::time::timeout(PATIENCE, read)
+    tokio::time::timeout(TEST_TIMEOUT, read)
         .await
         .expect("in time")
         .unwrap();
@@ -20,8 +20,8 @@ async fn whole(stream: &mut TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn a_client_that_closes_its_half_is_answered() {
-    let scene = Scene::start().await;
+async fn a_half_closed_connection_receives_its_response() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}", made.token);
     for request in [
@@ -34,7 +34,7 @@ async fn a_client_that_closes_its_half_is_answered() {
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.shutdown().await.unwrap();
         // The end of the connection comes too, although it might be used again.
-        let answer = Answer::read(&whole(&mut stream).await);
+        let answer = TestResponse::read(&whole(&mut stream).await);
         assert_eq!((answer.status, &*answer.body), (200, "OK"), "{request}");
     }
     assert_eq!(scene.pings(made.id).await.len(), 4);
@@ -42,8 +42,8 @@ async fn a_client_that_closes_its_half_is_answered() {
 }
 
 #[tokio::test]
-async fn many_pings_may_come_over_one_connection() {
-    let scene = Scene::start().await;
+async fn one_connection_can_send_many_pings() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let mut stream = TcpStream::connect(scene.address).await.unwrap();
     let path = format!("/ping/{}", made.token);
@@ -62,8 +62,8 @@ async fn many_pings_may_come_over_one_connection() {
 }
 
 #[tokio::test]
-async fn a_client_that_hears_no_answer_has_pinged() {
-    let scene = Scene::start().await;
+async fn a_ping_counts_if_the_client_does_not_read_the_response() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     for _ in 0..50 {
         let mut stream = TcpStream::connect(scene.address).await.unwrap();
@@ -76,18 +76,18 @@ async fn a_client_that_hears_no_answer_has_pinged() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, stored)
+    tokio::time::timeout(TEST_TIMEOUT, stored)
         .await
         .expect("all of them count");
     scene.stop().await;
 }
 
 #[tokio::test]
-async fn more_clients_than_places_are_all_served() {
-    let scene = Scene::start().await;
+async fn clients_beyond_the_connection_limit_are_all_served() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}/log", made.token);
-    let clients = (0..100).map(|_| scene.ask("GET", &path));
+    let clients = (0..100).map(|_| scene.request("GET", &path));
     let answers = futures_util::future::join_all(clients).await;
     assert!(answers.iter().all(|answer| answer.status == 200));
     let pings = &scene.engine.metrics().heartbeats.pings;
@@ -96,8 +96,8 @@ async fn more_clients_than_places_are_all_served() {
 }
 
 #[tokio::test]
-async fn a_ping_that_waits_while_the_connection_limit_is_reached_is_no_miss() {
-    let scene = Scene::start().await;
+async fn a_ping_delayed_by_the_connection_limit_is_not_missed() {
+    let scene = Fixture::start().await;
     let every = Duration::from_secs(1);
     let draft = HeartbeatDraft {
         every: Some(every),
@@ -106,16 +106,16 @@ async fn a_ping_that_waits_while_the_connection_limit_is_reached_is_no_miss() {
     let made = scene.heartbeat_with("often", draft).await;
     let path = format!("/ping/{}", made.token);
     let server = &scene.engine.metrics().http;
-    assert_eq!(scene.ask("GET", &path).await.status, 200);
+    assert_eq!(scene.request("GET", &path).await.status, 200);
     let mut idle = Vec::new();
     while server.full.get() == 0 {
         // Its own connection may have had a place a moment ago.
-        assert!(idle.len() <= PLACES + 1);
+        assert!(idle.len() <= CONNECTION_LIMIT + 1);
         idle.push(TcpStream::connect(scene.address).await.unwrap());
         tokio::task::yield_now().await;
     }
     let since = by_timers();
-    let waits = scene.ask("GET", &path);
+    let waits = scene.request("GET", &path);
     let full = async {
         let status = async || {
             let views = scene.engine.heartbeat_views(Some(vec![made.id])).await;
@@ -139,15 +139,15 @@ async fn a_ping_that_waits_while_the_connection_limit_is_reached_is_no_miss() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, missed)
+    tokio::time::timeout(TEST_TIMEOUT, missed)
         .await
         .expect("a miss");
     scene.stop().await;
 }
 
 #[tokio::test]
-async fn pings_come_over_http_2_too() {
-    let scene = Scene::start().await;
+async fn pings_work_over_http_2() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let client = reqwest::Client::builder()
         .http2_prior_knowledge()

@@ -4,12 +4,12 @@ use vigilmon_common::heartbeat::{HeartbeatDraft, Method, Signal};
 use vigilmon_runtime::random;
 
 use crate::engine::Actor;
-use crate::http::testkit::Scene;
+use crate::http::testkit::Fixture;
 use crate::token;
 
 #[tokio::test]
-async fn every_form_by_every_method_counts() {
-    let scene = Scene::start().await;
+async fn every_url_format_works_with_every_method() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let forms = [
         ("", Signal::Success),
@@ -25,7 +25,7 @@ async fn every_form_by_every_method_counts() {
         for (after, signal) in forms {
             for method in [Method::Get, Method::Head, Method::Post, Method::Put] {
                 let path = format!("{before}/{}{after}", made.token);
-                let answer = scene.ask(method.as_str(), &path).await;
+                let answer = scene.request(method.as_str(), &path).await;
                 let body = if method == Method::Head { "" } else { "OK" };
                 assert_eq!((answer.status, &*answer.body), (200, body), "{answer:?}");
                 assert_eq!(answer.header("cache-control"), Some("no-store"));
@@ -60,8 +60,8 @@ async fn every_form_by_every_method_counts() {
 }
 
 #[tokio::test]
-async fn what_no_heartbeat_is_known_by_is_not_found_and_not_echoed() {
-    let scene = Scene::start().await;
+async fn an_unknown_token_is_not_found_and_not_echoed() {
+    let scene = Fixture::start().await;
     scene.heartbeat("nightly").await;
     let foreign = random::alphanumeric::<22>();
     let paths = [
@@ -78,7 +78,7 @@ async fn what_no_heartbeat_is_known_by_is_not_found_and_not_echoed() {
     ];
     for path in &paths {
         for method in ["GET", "POST"] {
-            let answer = scene.ask(method, path).await;
+            let answer = scene.request(method, path).await;
             assert_eq!((answer.status, &*answer.body), (404, "not found"), "{path}");
             assert_eq!(answer.header("cache-control"), Some("no-store"));
         }
@@ -89,18 +89,18 @@ async fn what_no_heartbeat_is_known_by_is_not_found_and_not_echoed() {
 }
 
 #[tokio::test]
-async fn a_refusal_names_what_is_allowed() {
-    let scene = Scene::start().await;
+async fn a_rejection_lists_the_allowed_values() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}", made.token);
     for method in ["DELETE", "PATCH", "OPTIONS", "PROPFIND"] {
-        let answer = scene.ask(method, &path).await;
+        let answer = scene.request(method, &path).await;
         assert_eq!(answer.status, 405, "{method}");
         assert_eq!(answer.header("allow"), Some("get, head, post, put"));
         assert_eq!(answer.header("cache-control"), Some("no-store"));
     }
     for bad in ["/256", "/done", "/-1", "/start/start"] {
-        let answer = scene.ask("GET", &format!("{path}{bad}")).await;
+        let answer = scene.request("GET", &format!("{path}{bad}")).await;
         assert_eq!(answer.status, 400, "{bad}");
         assert!(answer.body.contains("exit code"), "{answer:?}");
     }
@@ -110,15 +110,15 @@ async fn a_refusal_names_what_is_allowed() {
 }
 
 #[tokio::test]
-async fn a_ping_whose_rid_is_none_counts_without_it_and_is_told() {
-    let scene = Scene::start().await;
+async fn an_invalid_run_id_is_ignored_and_reported() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}", made.token);
-    let answer = scene.ask("GET", &format!("{path}?rid=")).await;
+    let answer = scene.request("GET", &format!("{path}?rid=")).await;
     assert_eq!((answer.status, &*answer.body), (200, "OK"));
     let long = format!("rid={}", "x".repeat(65));
     for bad in ["rid=a%20b", "rid=2026-11-27T00:35:36+00:00", &long] {
-        let answer = scene.ask("GET", &format!("{path}?{bad}")).await;
+        let answer = scene.request("GET", &format!("{path}?{bad}")).await;
         let said = "OK; ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
         assert_eq!((answer.status, &*answer.body), (200, said), "{bad}");
     }
@@ -129,8 +129,8 @@ async fn a_ping_whose_rid_is_none_counts_without_it_and_is_told() {
 }
 
 #[tokio::test]
-async fn where_only_post_counts_links_that_are_looked_at_do_not() {
-    let scene = Scene::start().await;
+async fn a_post_only_heartbeat_rejects_link_previews() {
+    let scene = Fixture::start().await;
     let draft = HeartbeatDraft {
         post_only: Some(true),
         ..HeartbeatDraft::default()
@@ -138,7 +138,7 @@ async fn where_only_post_counts_links_that_are_looked_at_do_not() {
     let made = scene.heartbeat_with("nightly", draft).await;
     let path = format!("/ping/{}", made.token);
     for method in ["GET", "HEAD", "PUT", "DELETE"] {
-        let answer = scene.ask(method, &path).await;
+        let answer = scene.request(method, &path).await;
         let allow = if method == "DELETE" {
             "get, head, post, put"
         } else {
@@ -146,14 +146,14 @@ async fn where_only_post_counts_links_that_are_looked_at_do_not() {
         };
         assert_eq!((answer.status, answer.header("allow")), (405, Some(allow)));
     }
-    assert_eq!(scene.ask("POST", &path).await.status, 200);
+    assert_eq!(scene.request("POST", &path).await.status, 200);
     assert_eq!(scene.pings(made.id).await.len(), 1);
     scene.stop().await;
 }
 
 #[tokio::test]
-async fn a_replaced_token_counts_as_long_as_it_was_left_to() {
-    let scene = Scene::start().await;
+async fn a_rotated_token_is_valid_during_the_overlap() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let rotate = async |overlap| {
         let (text, kept) = token::for_pings(&scene.key);
@@ -162,7 +162,7 @@ async fn a_replaced_token_counts_as_long_as_it_was_left_to() {
         rotated.await.unwrap();
         text
     };
-    let status = async |token: &str| scene.ask("GET", &format!("/ping/{token}")).await.status;
+    let status = async |token: &str| scene.request("GET", &format!("/ping/{token}")).await.status;
     let second = rotate(None).await;
     assert_eq!(
         (status(&made.token).await, status(&second).await),
@@ -181,15 +181,15 @@ async fn a_replaced_token_counts_as_long_as_it_was_left_to() {
 }
 
 #[tokio::test]
-async fn a_ping_to_a_paused_one_is_recorded() {
-    let scene = Scene::start().await;
+async fn a_ping_to_a_paused_heartbeat_is_recorded() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     scene
         .engine
         .pause_heartbeat(Actor::coordinator(), "nightly", true)
         .await
         .unwrap();
-    let answer = scene.ask("GET", &format!("/ping/{}", made.token)).await;
+    let answer = scene.request("GET", &format!("/ping/{}", made.token)).await;
     assert_eq!(answer.status, 200);
     assert_eq!(scene.pings(made.id).await.len(), 1);
     assert!(scene.stored("nightly").paused);
@@ -197,8 +197,8 @@ async fn a_ping_to_a_paused_one_is_recorded() {
 }
 
 #[tokio::test]
-async fn what_jobs_of_other_monitors_say_counts_as_they_mean_it() {
-    let scene = Scene::start().await;
+async fn ping_formats_of_other_tools_keep_their_meaning() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let path = format!("/ping/{}", made.token);
     let cases = [
@@ -222,7 +222,7 @@ async fn what_jobs_of_other_monitors_say_counts_as_they_mean_it() {
         ("?status=&exit_code=3", "OK", Signal::Exit(3)),
     ];
     for (after, said, _) in cases {
-        let answer = scene.ask("GET", &format!("{path}{after}")).await;
+        let answer = scene.request("GET", &format!("{path}{after}")).await;
         assert_eq!((answer.status, &*answer.body), (200, said), "{after}");
     }
     let pings = scene.pings(made.id).await;
@@ -237,8 +237,8 @@ async fn what_jobs_of_other_monitors_say_counts_as_they_mean_it() {
 }
 
 #[tokio::test]
-async fn a_url_with_a_slash_or_a_line_end_too_many_loses_no_ping() {
-    let scene = Scene::start().await;
+async fn extra_slashes_and_line_breaks_in_the_url_are_ignored() {
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let token = &made.token;
     let paths = [
@@ -250,7 +250,7 @@ async fn a_url_with_a_slash_or_a_line_end_too_many_loses_no_ping() {
         format!("/ping/%22{token}%22?rid=a%0D"),
     ];
     for path in &paths {
-        let answer = scene.ask("GET", path).await;
+        let answer = scene.request("GET", path).await;
         assert_eq!((answer.status, &*answer.body), (200, "OK"), "{path}");
     }
     assert_eq!(scene.pings(made.id).await.len(), paths.len());

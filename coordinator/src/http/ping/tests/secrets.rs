@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::engine::Actor;
-use crate::http::testkit::Scene;
+use crate::http::testkit::Fixture;
 use crate::token;
 
 /// What was logged.
@@ -32,14 +32,14 @@ impl<'a> MakeWriter<'a> for Written {
 }
 
 #[tokio::test]
-async fn no_token_is_logged_however_much_is() {
+async fn no_token_is_logged_at_any_level() {
     let written = Written::default();
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(tracing::Level::TRACE)
         .with_writer(written.clone())
         .finish();
     let _here = tracing::subscriber::set_default(subscriber);
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("nightly").await;
     let (key, record) = token::project_key(&scene.key);
     let by = Actor::coordinator();
@@ -55,8 +55,8 @@ async fn no_token_is_logged_however_much_is() {
         format!("/ping/s/{key}/other?create=1"),
         format!("/ping/s/pk_{foreign}/nightly"),
     ] {
-        scene.ask("GET", &path).await;
-        scene.ask("DELETE", &path).await;
+        scene.request("GET", &path).await;
+        scene.request("DELETE", &path).await;
     }
     let malformed = format!("GET /ping/{token} x HTTP/1.1\r\n\r\n");
     assert_eq!(scene.send(malformed.as_bytes()).await.status, 400);

@@ -7,10 +7,10 @@ use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::name::Name;
 
 use crate::engine::{Actor, CREATED_BY, CREATED_BY_SLUG_MAX};
-use crate::http::testkit::Scene;
+use crate::http::testkit::Fixture;
 use crate::token;
 
-async fn project_key(scene: &Scene) -> String {
+async fn project_key(scene: &Fixture) -> String {
     let (text, record) = token::project_key(&scene.key);
     let set = scene.engine.set_ping_key(Actor::coordinator(), record);
     set.await.unwrap();
@@ -19,13 +19,16 @@ async fn project_key(scene: &Scene) -> String {
 
 #[tokio::test]
 async fn a_slug_leads_to_the_heartbeat_of_that_name() {
-    let scene = Scene::start().await;
+    let scene = Fixture::start().await;
     let made = scene.heartbeat("Nightly Cleanup").await;
     let key = project_key(&scene).await;
     let path = format!("/ping/s/{key}/nightly-cleanup");
-    assert_eq!(scene.ask("GET", &path).await.status, 200);
+    assert_eq!(scene.request("GET", &path).await.status, 200);
     assert_eq!(
-        scene.ask("PUT", &format!("{path}/7/?rid=a")).await.status,
+        scene
+            .request("PUT", &format!("{path}/7/?rid=a"))
+            .await
+            .status,
         200
     );
     let said: Vec<String> = scene
@@ -35,7 +38,7 @@ async fn a_slug_leads_to_the_heartbeat_of_that_name() {
         .map(|p| p.signal.to_string())
         .collect();
     assert_eq!(said, ["success", "exit 7"]);
-    let unknown = scene.ask("GET", &format!("/ping/s/{key}/other")).await;
+    let unknown = scene.request("GET", &format!("/ping/s/{key}/other")).await;
     assert_eq!(unknown.status, 404);
     assert!(unknown.body.contains("create=1"), "{unknown:?}");
 
@@ -45,30 +48,33 @@ async fn a_slug_leads_to_the_heartbeat_of_that_name() {
     same.spec.name = Name::parse("nightly.cleanup").unwrap();
     let directory = scene.engine.directory();
     directory.write().put_heartbeat(Arc::new(same));
-    let ambiguous = scene.ask("GET", &path).await;
+    let ambiguous = scene.request("GET", &path).await;
     assert_eq!(ambiguous.status, 409);
     assert!(!ambiguous.body.contains(&key), "{ambiguous:?}");
 
     let newer = project_key(&scene).await;
     assert_eq!(
-        scene.ask("GET", &format!("/ping/s/{key}/other")).await.body,
+        scene
+            .request("GET", &format!("/ping/s/{key}/other"))
+            .await
+            .body,
         "not found"
     );
     let known = scene
-        .ask("GET", &format!("/ping/s/{newer}/nightly-cleanup"))
+        .request("GET", &format!("/ping/s/{newer}/nightly-cleanup"))
         .await;
     assert_eq!(known.status, 409);
     scene.stop().await;
 }
 
 #[tokio::test]
-async fn a_ping_makes_its_heartbeat_where_it_asks_for_it() {
-    let scene = Scene::start().await;
+async fn a_ping_creates_its_heartbeat_on_request() {
+    let scene = Fixture::start().await;
     let key = project_key(&scene).await;
     let path = format!("/ping/s/{key}/backup-2/start?create=1&rid=a");
-    let made = scene.ask("POST", &path).await;
+    let made = scene.request("POST", &path).await;
     assert_eq!((made.status, &*made.body), (201, "Created"));
-    let again = scene.ask("POST", &path).await;
+    let again = scene.request("POST", &path).await;
     assert_eq!((again.status, &*again.body), (200, "OK"));
     let stored = scene.stored("backup-2");
     let day = Duration::from_secs(24 * 3600);
@@ -85,7 +91,7 @@ async fn a_ping_makes_its_heartbeat_where_it_asks_for_it() {
         ("new/nonsense?create=1", 400),
         ("new?create=0", 404),
     ] {
-        let answer = scene.ask("GET", &format!("/ping/s/{key}/{bad}")).await;
+        let answer = scene.request("GET", &format!("/ping/s/{key}/{bad}")).await;
         assert_eq!(answer.status, status, "{bad}");
     }
     assert_eq!(scene.engine.directory().read().heartbeats().count(), 1);
@@ -93,12 +99,12 @@ async fn a_ping_makes_its_heartbeat_where_it_asks_for_it() {
 }
 
 #[tokio::test]
-async fn pings_make_only_so_many_heartbeats() {
-    let scene = Scene::start().await;
+async fn heartbeat_creation_by_ping_is_limited() {
+    let scene = Fixture::start().await;
     let key = project_key(&scene).await;
     let make = async |n: usize| {
         let path = format!("/ping/s/{key}/job-{n}?create=1");
-        scene.ask("GET", &path).await
+        scene.request("GET", &path).await
     };
     for n in 0..CREATED_BY_SLUG_MAX {
         assert_eq!(make(n).await.status, 201, "{n}");

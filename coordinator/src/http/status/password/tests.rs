@@ -11,7 +11,7 @@ use vigilmon_common::uptime::DAY;
 
 use super::Texts;
 use crate::engine::Actor;
-use crate::http::testkit::{Answer, PATIENCE, Scene};
+use crate::http::testkit::{Fixture, TEST_TIMEOUT, TestResponse};
 
 const PASSWORD: &str = "sé:same +&";
 const FORM: &str = "password=s%C3%A9%3Asame+%2B%26";
@@ -57,7 +57,7 @@ fn draft(slug: &str, password: Option<&str>) -> StatusPageDraft {
     }
 }
 
-async fn save(scene: &Scene, draft: StatusPageDraft) -> StatusPage {
+async fn save(scene: &Fixture, draft: StatusPageDraft) -> StatusPage {
     let stored = scene.engine.status_page(&draft.slug).ok();
     let over = stored.map(|stored| (stored.page.id, None));
     let saved = scene
@@ -67,15 +67,21 @@ async fn save(scene: &Scene, draft: StatusPageDraft) -> StatusPage {
 }
 
 /// A server with the private page `acme`.
-async fn start() -> Scene {
-    let scene = Scene::start().await;
+async fn start() -> Fixture {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     save(&scene, draft("acme", Some(PASSWORD))).await;
     scene
 }
 
 /// `target` is a method and a path. Each line of `headers` ends with CRLF.
-async fn send(scene: &Scene, host: &str, target: &str, headers: &str, body: &str) -> Answer {
+async fn send(
+    scene: &Fixture,
+    host: &str,
+    target: &str,
+    headers: &str,
+    body: &str,
+) -> TestResponse {
     let request = format!(
         "{target} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\ncontent-length: {}\r\n{headers}\r\n{body}",
         body.len()
@@ -83,11 +89,11 @@ async fn send(scene: &Scene, host: &str, target: &str, headers: &str, body: &str
     scene.send(request.as_bytes()).await
 }
 
-async fn get(scene: &Scene, path: &str, headers: &str) -> Answer {
+async fn get(scene: &Fixture, path: &str, headers: &str) -> TestResponse {
     send(scene, "x", &format!("GET /status/{path}"), headers, "").await
 }
 
-async fn submit(scene: &Scene, slug: &str, form: &str) -> Answer {
+async fn submit(scene: &Fixture, slug: &str, form: &str) -> TestResponse {
     send(scene, "x", &format!("POST /status/{slug}"), "", form).await
 }
 
@@ -96,7 +102,7 @@ fn basic(user: &str, password: &str) -> String {
     format!("authorization: Basic {credentials}\r\n")
 }
 
-fn cookie(signed_in: &Answer) -> String {
+fn cookie(signed_in: &TestResponse) -> String {
     let (pair, _) = signed_in
         .header("set-cookie")
         .unwrap()
@@ -349,7 +355,7 @@ async fn a_live_stream_ends_when_the_password_is_changed_removed_or_set() {
         stream.read_line(&mut response).await.unwrap();
         assert!(response.contains(" 200 "), "{response}");
         save(&scene, draft("acme", after)).await;
-        let ended = tokio::time::timeout(PATIENCE, stream.read_to_string(&mut response));
+        let ended = tokio::time::timeout(TEST_TIMEOUT, stream.read_to_string(&mut response));
         ended.await.expect("the stream ends").unwrap();
     }
     scene.stop().await;

@@ -6,7 +6,7 @@ use vigilmon_common::status_page::subscriber::{
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 
 use crate::engine::Actor;
-use crate::http::testkit::{Answer, Scene};
+use crate::http::testkit::{Fixture, TestResponse};
 
 const HOST: &str = "status.example.com";
 const FORM: &str = "/status/acme/subscribe";
@@ -21,20 +21,20 @@ fn draft(slug: &str) -> StatusPageDraft {
     }
 }
 
-async fn save(scene: &Scene, draft: StatusPageDraft, over: Option<&StatusPage>) -> StatusPage {
+async fn save(scene: &Fixture, draft: StatusPageDraft, over: Option<&StatusPage>) -> StatusPage {
     let (by, over) = (Actor::coordinator(), over.map(|page| (page.id, None)));
     let saved = scene.engine.save_status_page(by, draft, over).await;
     saved.unwrap()
 }
 
-async fn start(draft: StatusPageDraft) -> (Scene, StatusPage) {
-    let scene = Scene::start().await;
+async fn start(draft: StatusPageDraft) -> (Fixture, StatusPage) {
+    let scene = Fixture::start().await;
     scene.heartbeat("import").await;
     let page = save(&scene, draft, None).await;
     (scene, page)
 }
 
-async fn post(scene: &Scene, host: &str, path: &str, body: &str) -> Answer {
+async fn post(scene: &Fixture, host: &str, path: &str, body: &str) -> TestResponse {
     let request = format!(
         "POST {path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\
          content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{body}",
@@ -43,18 +43,18 @@ async fn post(scene: &Scene, host: &str, path: &str, body: &str) -> Answer {
     scene.send(request.as_bytes()).await
 }
 
-async fn subscribe(scene: &Scene, address: &str) -> Answer {
+async fn subscribe(scene: &Fixture, address: &str) -> TestResponse {
     let address: String = url::form_urlencoded::byte_serialize(address.as_bytes()).collect();
     post(scene, "x", FORM, &format!("email={address}")).await
 }
 
-fn subscribers(scene: &Scene, page: &StatusPage) -> Vec<Subscriber> {
+fn subscribers(scene: &Fixture, page: &StatusPage) -> Vec<Subscriber> {
     let directory = scene.engine.directory().read();
     directory.subscribers(page.id).sorted().cloned().collect()
 }
 
 /// The paths of the confirmation and unsubscribe links of the first subscriber.
-fn links(scene: &Scene, page: &StatusPage) -> (String, String) {
+fn links(scene: &Fixture, page: &StatusPage) -> (String, String) {
     let subscriber = subscribers(scene, page).remove(0);
     let path = |link: String| url::Url::parse(&link).unwrap().path().to_owned();
     (
@@ -64,7 +64,7 @@ fn links(scene: &Scene, page: &StatusPage) -> (String, String) {
 }
 
 #[track_caller]
-fn assert_page(answer: &Answer, status: u16, text: &str) {
+fn assert_page(answer: &TestResponse, status: u16, text: &str) {
     assert_eq!(answer.status, status, "{}", answer.body);
     assert!(answer.body.contains(text), "{text}: {}", answer.body);
 }
@@ -81,7 +81,7 @@ async fn links_act_only_on_post_and_are_idempotent() {
         assert_page(&button, 200, "<form method=\"post\">");
         assert_eq!(button.header("referrer-policy"), Some("no-referrer"));
         assert_eq!(button.header("cache-control"), Some("private, no-store"));
-        assert_eq!(scene.ask("PUT", path).await.status, 405);
+        assert_eq!(scene.request("PUT", path).await.status, 405);
         assert_eq!(state(), Some(SubscriberState::Pending));
     }
     for _ in 0..2 {

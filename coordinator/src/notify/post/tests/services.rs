@@ -62,7 +62,7 @@ async fn each_service_gets_its_own_payload() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_repeated_in_one_line_without_the_url() {
+async fn a_rejection_is_quoted_in_one_line_without_the_url() {
     let receiver = Receiver::start().await;
     let (poster, url) = (poster(), receiver.url());
     let echo = format!("no_service at {url}\nsecond line");
@@ -88,7 +88,7 @@ fn webhook(receiver: &Receiver, version: &str) -> String {
 }
 
 #[tokio::test]
-async fn discord_says_why_and_for_how_long() {
+async fn a_discord_error_provides_the_reason_and_retry_delay() {
     let receiver = Receiver::start().await;
     let (poster, url) = (poster(), webhook(&receiver, "v10/"));
     let limited = Planned {
@@ -120,7 +120,7 @@ async fn discord_says_why_and_for_how_long() {
 }
 
 #[tokio::test]
-async fn without_a_version_discord_counts_milliseconds() {
+async fn unversioned_discord_retry_delays_are_in_milliseconds() {
     let receiver = Receiver::start().await;
     let limit =
         "{\"message\":\"You are being rate limited.\",\"retry_after\":1300,\"global\":false}";
@@ -137,7 +137,7 @@ async fn without_a_version_discord_counts_milliseconds() {
 }
 
 #[tokio::test]
-async fn a_webhook_that_discord_does_not_know_any_more_switches_its_channel_off() {
+async fn a_deleted_discord_webhook_disables_its_channel() {
     let receiver = Receiver::start().await;
     let (poster, url) = (poster(), webhook(&receiver, ""));
     for (status, body, gone) in [
@@ -160,7 +160,7 @@ async fn a_webhook_that_discord_does_not_know_any_more_switches_its_channel_off(
 }
 
 #[tokio::test]
-async fn a_refusal_that_quotes_the_message_does_not_repeat_its_link() {
+async fn a_rejection_that_quotes_the_message_omits_its_link() {
     let receiver = Receiver::start().await;
     let link = "https://example.org/ack/signed";
     receiver.plan([answer(400, link)]);

@@ -9,7 +9,7 @@ fn parse(text: &str) -> Result<DatabaseUrl, String> {
 }
 
 #[test]
-fn urls_are_read_as_providers_write_them() {
+fn provider_urls_are_parsed() {
     for (given, read) in [
         ("postgres://u:p@db/app", "db:5432/app"),
         (" 'PostgreSQL://u:p@db'\r\n", "db:5432/u"),
@@ -72,14 +72,14 @@ fn libpq_parameters_are_accepted_unless_they_cannot_be_honored() {
         "tcp_user_timeout=1000",
     ] {
         assert!(matches!(
-            with(query).unwrap().servers[0].tls.demand,
-            Demand::Prefer
+            with(query).unwrap().servers[0].tls.requirement,
+            Requirement::Prefer
         ));
     }
     for query in ["ssl=true", "sslnegotiation=direct"] {
         assert!(matches!(
-            with(query).unwrap().servers[0].tls.demand,
-            Demand::Require
+            with(query).unwrap().servers[0].tls.requirement,
+            Requirement::Require
         ));
     }
     for (query, problem) in [
@@ -96,7 +96,7 @@ fn libpq_parameters_are_accepted_unless_they_cannot_be_honored() {
 }
 
 #[test]
-fn without_sslmode_only_this_machine_goes_unverified() {
+fn without_sslmode_only_local_hosts_skip_verification() {
     for host in ["db.internal", "10.0.0.5", "localhost.example.org"] {
         assert_eq!(ssl_mode(None, host), "verify-full");
     }
@@ -106,7 +106,7 @@ fn without_sslmode_only_this_machine_goes_unverified() {
 }
 
 #[test]
-fn all_problems_are_named_and_no_password() {
+fn all_problems_are_reported_without_the_password() {
     let said =
         parse("postgres://u:hunter2@db:0/app?sslmode=on&pool=5&sslrootcert=none.pem").unwrap_err();
     for part in ["port", "`on`", "`pool`", "none.pem"] {

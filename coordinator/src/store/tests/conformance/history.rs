@@ -22,18 +22,18 @@ on_every_engine! {
     groups_are_numbered_and_replayed_in_order
     a_group_that_was_back_filled_stays_marked
     backfilled_results_are_distinguished_before_and_after_sealing
-    many_appends_at_once_get_numbers_of_their_own
+    concurrent_appends_get_unique_numbers
     a_result_stored_twice_is_read_once
     results_are_newest_first_by_region_time_and_limit
     sealing_changes_no_answer
     sealing_several_partitions_keeps_every_result
     a_query_of_sealed_results_respects_hour_and_day_boundaries
-    only_what_is_applied_and_old_is_sealed
+    only_old_applied_groups_are_sealed
     a_late_result_joins_those_sealed_before
     days_are_dropped_whole
     records_reach_the_history_once
     the_records_of_a_large_commit_keep_their_order_across_restarts
-    incidents_of_one_monitor_or_of_all
+    incidents_can_be_filtered_by_monitor
     each_project_reads_only_its_own_records
     a_closed_store_says_so
 }
@@ -160,7 +160,7 @@ async fn a_group_that_was_back_filled_stays_marked(bed: &mut Bed) {
     assert_eq!(chunks[1].results, group);
 }
 
-async fn many_appends_at_once_get_numbers_of_their_own(bed: &mut Bed) {
+async fn concurrent_appends_get_unique_numbers(bed: &mut Bed) {
     let append = |n| {
         let history = bed.stores.history.clone();
         async move { history.append(&[samples::up(n, 1, at(n))]).await }
@@ -221,7 +221,7 @@ async fn results_are_newest_first_by_region_time_and_limit(bed: &mut Bed) {
             to: at(9900),
             ..query(1)
         };
-        let expected: Vec<_> = all.iter().filter(|r| middle.takes(r)).cloned().collect();
+        let expected: Vec<_> = all.iter().filter(|r| middle.matches(r)).cloned().collect();
         assert_eq!(expected.len(), 10);
         assert_eq!(read(bed, &middle).await, expected);
         let regional = ResultQuery {
@@ -272,7 +272,7 @@ async fn sealing_changes_no_answer(bed: &mut Bed) {
     assert_eq!(bed.stores.history.last(), HistoryNo(50));
 }
 
-async fn only_what_is_applied_and_old_is_sealed(bed: &mut Bed) {
+async fn only_old_applied_groups_are_sealed(bed: &mut Bed) {
     for n in 1..=4 {
         bed.stores
             .history
@@ -398,7 +398,10 @@ async fn records_reach_the_history_once(bed: &mut Bed) {
     // As if a crash came between the two stores: the same records arrive again.
     let pending = bed.stores.state.pending(700).await.unwrap();
     assert_eq!(pending.len(), 606);
-    let again = pending.into_iter().map(|p| p.record.placed(p.id)).collect();
+    let again = pending
+        .into_iter()
+        .map(|p| p.record.with_position(p.id))
+        .collect();
     bed.stores.history.record(again).await.unwrap();
     assert_eq!(bed.stores.settle().await.unwrap(), 606);
     assert_eq!(bed.stores.settle().await.unwrap(), 0);
@@ -431,7 +434,7 @@ async fn records_reach_the_history_once(bed: &mut Bed) {
     assert!(between.is_empty());
 }
 
-async fn incidents_of_one_monitor_or_of_all(bed: &mut Bed) {
+async fn incidents_can_be_filtered_by_monitor(bed: &mut Bed) {
     let records = (1..=3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 10))));
     bed.stores.history.record(records.collect()).await.unwrap();
     bed.reopen().await;

@@ -11,9 +11,9 @@ use super::on_every_engine;
 use crate::store::HistoryRecord;
 
 on_every_engine! {
-    marks_are_kept_once_and_what_lasts_until_it_ends
-    a_scan_has_all_that_ended_later_and_old_marks_go
-    an_incident_brings_its_outages_along
+    marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end
+    a_scan_returns_marks_that_ended_later_and_old_marks_expire
+    archiving_an_incident_stores_its_outages
 }
 
 fn at(minutes: u64) -> Time {
@@ -32,7 +32,7 @@ async fn marks(bed: &Bed, since: Time) -> Vec<Mark> {
     bed.stores.history.marks(since).await.unwrap()
 }
 
-async fn marks_are_kept_once_and_what_lasts_until_it_ends(bed: &mut Bed) {
+async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(bed: &mut Bed) {
     let unjudged = Marked::Unjudged(samples::monitor_id(1));
     let other = Marked::Unjudged(samples::monitor_id(2));
     let short = Marked::Unjudged(samples::monitor_id(3));
@@ -58,7 +58,7 @@ async fn marks_are_kept_once_and_what_lasts_until_it_ends(bed: &mut Bed) {
     assert_eq!(marks(bed, Time::EPOCH).await, kept);
 }
 
-async fn a_scan_has_all_that_ended_later_and_old_marks_go(bed: &mut Bed) {
+async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(bed: &mut Bed) {
     let unjudged = |n| Marked::Unjudged(samples::monitor_id(n));
     let hours = |n: u64| n * 60;
     let all = [
@@ -77,7 +77,7 @@ async fn a_scan_has_all_that_ended_later_and_old_marks_go(bed: &mut Bed) {
     assert_eq!(marks(bed, Time::EPOCH).await, all[1..]);
 }
 
-async fn an_incident_brings_its_outages_along(bed: &mut Bed) {
+async fn archiving_an_incident_stores_its_outages(bed: &mut Bed) {
     let incident = samples::incident(7, 1);
     let record = HistoryRecord::Incident(Box::new(incident.clone()));
     let history = &bed.stores.history;
@@ -92,7 +92,7 @@ async fn an_incident_brings_its_outages_along(bed: &mut Bed) {
 }
 
 #[tokio::test]
-async fn outages_of_before_there_were_marks_are_found_at_the_next_start() {
+async fn outages_that_predate_marks_are_backfilled_at_startup() {
     let mut bed = Bed::disk().await;
     let incidents = (0..3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 1))));
     let history = &bed.stores.history;

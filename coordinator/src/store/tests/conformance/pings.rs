@@ -12,13 +12,13 @@ use crate::store::{StoreError, StoredPing};
 on_every_engine! {
     pings_are_replayed_in_order_from_the_middle_of_a_group
     the_last_pings_of_a_heartbeat_are_read_newest_first
-    a_ring_holds_a_hundred_also_when_a_group_goes_round_it
+    the_ring_keeps_100_pings_even_if_one_group_wraps_around
     bodies_are_kept_until_they_are_dropped
     a_group_without_pings_drops_bodies
-    what_is_forgotten_goes_by_whole_groups_and_the_newest_stays
+    log_truncation_removes_whole_groups_and_keeps_the_newest
     pings_of_a_removed_heartbeat_are_gone
-    pings_and_results_that_come_at_once_are_all_there
-    a_closed_store_takes_no_pings
+    concurrent_pings_and_results_are_all_stored
+    a_closed_store_rejects_pings
 }
 
 /// Appends a group of pings of one heartbeat, numbered alike among all and among its own.
@@ -88,7 +88,7 @@ async fn the_last_pings_of_a_heartbeat_are_read_newest_first(bed: &mut Bed) {
     }
 }
 
-async fn a_ring_holds_a_hundred_also_when_a_group_goes_round_it(bed: &mut Bed) {
+async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(bed: &mut Bed) {
     append(bed, 1, 1..=70).await;
     append(bed, 2, 71..=71).await;
     append(bed, 1, 72..=150).await;
@@ -142,7 +142,7 @@ async fn a_group_without_pings_drops_bodies(bed: &mut Bed) {
     assert_eq!(replayed(bed, 0, 9).await, [1, 2, 3]);
 }
 
-async fn what_is_forgotten_goes_by_whole_groups_and_the_newest_stays(bed: &mut Bed) {
+async fn log_truncation_removes_whole_groups_and_keeps_the_newest(bed: &mut Bed) {
     for numbers in [1..=3, 4..=6, 7..=9, 12..=14] {
         append(bed, 1, numbers).await;
     }
@@ -193,7 +193,7 @@ async fn pings_of_a_removed_heartbeat_are_gone(bed: &mut Bed) {
     assert_eq!(of(bed, 1).await, [samples::ping(1, 131, 131)]);
 }
 
-async fn pings_and_results_that_come_at_once_are_all_there(bed: &mut Bed) {
+async fn concurrent_pings_and_results_are_all_stored(bed: &mut Bed) {
     let history = &bed.stores.history;
     let results = (0..100).map(|n| {
         let at = samples::DAY_START + Duration::from_secs(n);
@@ -215,7 +215,7 @@ async fn pings_and_results_that_come_at_once_are_all_there(bed: &mut Bed) {
     assert_eq!(replayed(bed, 0, usize::MAX).await, left);
 }
 
-async fn a_closed_store_takes_no_pings(bed: &mut Bed) {
+async fn a_closed_store_rejects_pings(bed: &mut Bed) {
     bed.stores.close().await.unwrap();
     let closed = StoreError::Closed { store: "history" };
     let history = &bed.stores.history;

@@ -15,16 +15,16 @@ use crate::store::{Change, CommitNo, HistoryNo, StoreError};
 
 on_every_engine! {
     a_new_store_is_empty_and_has_its_epoch
-    what_was_put_is_there_until_it_is_removed
-    a_commit_is_whole_and_its_last_word_holds
+    records_persist_until_removed
+    a_commit_is_atomic_and_its_last_write_wins
     an_email_count_is_removed_with_its_project
     subscribers_are_stored_per_page_until_they_are_cleared
     commits_are_numbered_over_reopens
-    many_commits_at_once_are_all_there
+    concurrent_commits_are_all_stored
     a_large_record_grows_and_shrinks
-    an_open_incident_is_kept_once_and_comes_back_with_its_monitor
-    what_was_put_of_heartbeats_is_there_until_it_is_removed
-    an_open_incident_comes_back_with_its_heartbeat
+    an_open_incident_is_stored_once_and_loaded_with_its_monitor
+    heartbeat_records_persist_until_removed
+    an_open_incident_is_loaded_with_its_heartbeat
 }
 
 async fn a_new_store_is_empty_and_has_its_epoch(bed: &mut Bed) {
@@ -37,7 +37,7 @@ async fn a_new_store_is_empty_and_has_its_epoch(bed: &mut Bed) {
     assert!(replayed.is_empty());
 }
 
-async fn what_was_put_is_there_until_it_is_removed(bed: &mut Bed) {
+async fn records_persist_until_removed(bed: &mut Bed) {
     let incident = samples::incident(1, 10);
     let [revision, identity] = samples::maintenance_records();
     let puts = vec![
@@ -155,7 +155,7 @@ async fn subscribers_are_stored_per_page_until_they_are_cleared(bed: &mut Bed) {
     assert_eq!(stored, [(second, subscribers)]);
 }
 
-async fn a_commit_is_whole_and_its_last_word_holds(bed: &mut Bed) {
+async fn a_commit_is_atomic_and_its_last_write_wins(bed: &mut Bed) {
     let mut second = samples::row(1);
     second.attempts = 99;
     let changes = vec![
@@ -195,7 +195,7 @@ async fn commits_are_numbered_over_reopens(bed: &mut Bed) {
     }
 }
 
-async fn many_commits_at_once_are_all_there(bed: &mut Bed) {
+async fn concurrent_commits_are_all_stored(bed: &mut Bed) {
     let commit = |n| {
         let state = bed.stores.state.clone();
         async move {
@@ -230,7 +230,7 @@ async fn a_large_record_grows_and_shrinks(bed: &mut Bed) {
     assert!(bed.state().await.incidents.is_empty());
 }
 
-async fn an_open_incident_is_kept_once_and_comes_back_with_its_monitor(bed: &mut Bed) {
+async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(bed: &mut Bed) {
     let first = samples::incident(1, 1);
     let durable = samples::durable(1, Some(first.clone()));
     let changes = vec![
@@ -254,7 +254,7 @@ async fn an_open_incident_is_kept_once_and_comes_back_with_its_monitor(bed: &mut
     assert!(matches!(error, StoreError::Unreadable { .. }), "{error}");
 }
 
-async fn what_was_put_of_heartbeats_is_there_until_it_is_removed(bed: &mut Bed) {
+async fn heartbeat_records_persist_until_removed(bed: &mut Bed) {
     let state = bed.state().await;
     assert_eq!((state.pinged, state.alive, state.ping_key), (0, None, None));
     // The marks speak of pings that are stored.
@@ -303,7 +303,7 @@ async fn what_was_put_of_heartbeats_is_there_until_it_is_removed(bed: &mut Bed) 
     assert_eq!(state.monitors.len(), 1, "a monitor is another thing");
 }
 
-async fn an_open_incident_comes_back_with_its_heartbeat(bed: &mut Bed) {
+async fn an_open_incident_is_loaded_with_its_heartbeat(bed: &mut Bed) {
     // What decides on it is stored as of this ping.
     let pings = vec![samples::stored_ping(1, 5, 1)];
     bed.stores

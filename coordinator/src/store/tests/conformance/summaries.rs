@@ -15,7 +15,7 @@ const DAY: Duration = Duration::from_hours(24);
 on_every_engine! {
     an_hour_is_summarised_once_it_is_over_and_sealed
     repeated_and_late_results_count_once
-    after_ten_days_switched_off_results_are_summarised_before_they_go
+    after_ten_days_offline_results_are_summarized_before_they_expire
     a_result_that_comes_after_its_day_was_dropped_replaces_no_summary
     days_merge_from_hours_and_the_last_day_from_results
     summaries_are_dropped_by_the_month
@@ -106,7 +106,7 @@ async fn repeated_and_late_results_count_once(bed: &mut Bed) {
     assert_eq!(points, raw(bed, at(0)).await);
 }
 
-async fn after_ten_days_switched_off_results_are_summarised_before_they_go(bed: &mut Bed) {
+async fn after_ten_days_offline_results_are_summarized_before_they_expire(bed: &mut Bed) {
     append_and_seal(bed, &results(200, at(0)), at(4600)).await;
     // The last ones are in the log when it ends.
     let history = &bed.stores.history;

@@ -15,7 +15,7 @@ use vigilmon_common::{assertion, duration};
 use super::{READ_SIZE, Session};
 use crate::check::driver::stream::RECORDED_MAX;
 use crate::check::failure::Failure;
-use crate::check::pause::Ran;
+use crate::check::pause::RunResult;
 use crate::check::tls;
 use crate::check::trace::Phase;
 use crate::probe::Checked;
@@ -28,7 +28,7 @@ const DRAIN_MAX: usize = 64 * 1024;
 impl Session<'_> {
     pub(in crate::check::driver) async fn finish(
         &mut self,
-        ran: Ran<Result<(), Failure>>,
+        ran: RunResult<Result<(), Failure>>,
     ) -> Checked {
         let took = self.latency.unwrap_or_else(|| self.watch.elapsed());
         self.record_first_byte();
@@ -47,12 +47,15 @@ impl Session<'_> {
         };
         self.stream.state().recorded.truncate(received.len());
         let paused = ran.paused;
-        let mut checked = match self.trace.conclude(Ran { done, paused }, self.timeout) {
+        let mut checked = match self
+            .trace
+            .conclude(RunResult { done, paused }, self.timeout)
+        {
             Ok(()) => Checked {
                 took: Some(took),
                 ..self
                     .trace
-                    .judged(assertion::judge_latency(self.target.options, took))
+                    .to_checked(assertion::judge_latency(self.target.options, took))
             },
             Err(checked) => *checked,
         };
@@ -90,7 +93,7 @@ impl Session<'_> {
     async fn close(&mut self) -> Result<(), Failure> {
         let limit = CLOSE_TIMEOUT.min(self.remaining() / 2);
         match timeout(limit, self.quit_and_drain(limit / 2)).await {
-            Ok(Err(error)) => tls::wants_certificate(&error).map_or(Ok(()), Err),
+            Ok(Err(error)) => tls::client_certificate_alert(&error).map_or(Ok(()), Err),
             Ok(Ok(())) | Err(_) => Ok(()),
         }
     }

@@ -25,7 +25,7 @@ pub(super) fn refused(folder: &Path, arguments: &[&str], code: i32, parts: &[&st
 }
 
 #[test]
-fn what_needs_an_operator_ends_the_start_with_its_remedy() {
+fn a_permanent_error_aborts_startup_with_the_fix() {
     let (postgres, folder) = (Postgres::start(), tempfile::tempdir().unwrap());
     postgres.sql("CREATE ROLE mon LOGIN PASSWORD 'hunter2'");
     let url = |password: &str, rest: &str| {
@@ -76,7 +76,7 @@ fn what_needs_an_operator_ends_the_start_with_its_remedy() {
 }
 
 #[test]
-fn other_keys_are_refused_before_any_is_made() {
+fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
     let database = Database::create();
     let (cluster, url) = (Cluster::start(&database.url(), 1), database.url());
     let (folder, files) = (
@@ -301,7 +301,7 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
 }
 
 #[test]
-fn a_pooler_that_shares_connections_by_transaction_will_do() {
+fn transaction_pooling_is_supported() {
     let postgres = Postgres::start();
     let (_pooler, url) = postgres.start_pooler();
     let mut scene = Scene::around(Cluster::start(&url, 2));

@@ -34,7 +34,7 @@ fn digest(said: &str) -> &str {
 }
 
 #[test]
-fn the_manual_leads_from_one_coordinator_to_three_and_back() {
+fn the_documented_migration_to_three_coordinators_and_back_works() {
     let (mut scene, site) = (Scene::start(), Target::start());
     scene.watch("site", &site.url(), &annotations::FLAGS);
     fail_in_two_regions(&site);

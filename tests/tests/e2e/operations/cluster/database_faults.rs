@@ -29,7 +29,7 @@ pub(super) fn pair() -> (Postgres, Postgres, Scene) {
 }
 
 #[test]
-fn a_synchronous_standby_takes_over_with_all_that_was_acknowledged() {
+fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
     let (mut primary, standby, scene) = pair();
     primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()");
     wait::until_a_command_says("it is synchronous", SOON, || {
@@ -50,7 +50,7 @@ fn a_synchronous_standby_takes_over_with_all_that_was_acknowledged() {
 }
 
 #[test]
-fn agents_send_again_what_an_asynchronous_standby_lacks() {
+fn agents_resend_results_that_an_asynchronous_standby_lacks() {
     let (mut primary, mut standby, scene) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
     wait::until_a_command_says("it has the monitors", SOON, || {
@@ -104,7 +104,7 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
 }
 
 #[test]
-fn a_minute_without_the_database_ends_no_process_and_blames_nobody() {
+fn a_one_minute_database_outage_causes_no_exit_and_no_false_alert() {
     let mut postgres = Postgres::start();
     let mut scene = Scene::around(Cluster::start(&postgres.url(), 3));
     let often = scene.cluster.nodes[1].url(&add_job(&scene.cli(0), "often", "20s"));

@@ -108,7 +108,7 @@ fn pages_and_pings_are_not_served_at_the_grpc_port_without_the_key() {
 }
 
 #[test]
-fn the_list_and_the_doctor_say_how_the_coordinators_stand() {
+fn list_and_doctor_report_the_status_of_the_coordinators() {
     let database = Database::create();
     let mut cluster = Cluster::start(&database.url(), 2);
     let cli = cluster.nodes[1].cli();

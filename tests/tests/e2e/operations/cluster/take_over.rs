@@ -23,7 +23,7 @@ macro_rules! killed_at {
         #[test]
         fn $name() {
             let rounds = std::env::var("VIGILMON_ROUNDS").map_or(1, |text| text.parse().unwrap());
-            (0..rounds).for_each(|_| nothing_is_lost_although_killed_at($point));
+            (0..rounds).for_each(|_| nothing_is_lost_in_a_crash_at($point));
         }
     )*};
 }
@@ -42,7 +42,7 @@ killed_at! {
     killed_when_a_message_was_sent: "after-send",
 }
 
-fn nothing_is_lost_although_killed_at(point: &str) {
+fn nothing_is_lost_in_a_crash_at(point: &str) {
     let database = Database::create();
     let mut cluster = Cluster::start(&database.url(), 0);
     let armed = cluster.keys().with_file_name("armed");
@@ -72,7 +72,7 @@ fn nothing_is_lost_although_killed_at(point: &str) {
 }
 
 #[test]
-fn a_leader_that_was_frozen_changes_nothing_sends_nothing_and_stands_by() {
+fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
     let database = Database::create();
     let mut scene = Scene::around(Cluster::start(&database.url(), 3));
     let term = database.sql("SELECT term FROM vigilmon.leader");
@@ -107,7 +107,7 @@ fn a_leader_that_was_frozen_changes_nothing_sends_nothing_and_stands_by() {
 }
 
 #[test]
-fn restarts_one_by_one_lose_no_ping_and_no_event() {
+fn a_rolling_restart_loses_no_ping_and_no_event() {
     let database = Database::create();
     let mut scene = Scene::around(Cluster::start(&database.url(), 3));
     let out = scene.cluster.keys().with_file_name("watched");
@@ -152,7 +152,7 @@ fn restarts_one_by_one_lose_no_ping_and_no_event() {
 }
 
 #[test]
-fn a_ping_whose_answer_was_lost_goes_to_the_next_leader() {
+fn a_ping_whose_response_was_lost_goes_to_the_next_leader() {
     let database = Database::create();
     let mut cluster = Cluster::start(&database.url(), 0);
     cluster.add(|options| options.fault("after-pings"));

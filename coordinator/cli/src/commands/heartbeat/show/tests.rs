@@ -82,7 +82,7 @@ fn text_with(heartbeat: &v1::Heartbeat, url: &Seen) -> String {
 }
 
 #[test]
-fn a_heartbeat_says_what_it_expects_how_it_stands_and_what_was_heard() {
+fn the_schedule_status_and_last_ping_are_shown() {
     let text = text(&nightly(), Some(URL));
     for line in [
         "nightly_cleanup (h-1)",
@@ -99,7 +99,7 @@ fn a_heartbeat_says_what_it_expects_how_it_stands_and_what_was_heard() {
 }
 
 #[test]
-fn a_cron_schedule_says_the_next_three_times_where_they_are_meant() {
+fn a_cron_schedule_shows_the_next_three_times_in_its_time_zone() {
     let text = text(&berlin(), Some(URL));
     let said = "  Schedule      0 2 * * * Europe/Berlin, grace 10m\n  Max run time  2h\n";
     assert!(text.contains(said), "{text}");
@@ -112,7 +112,7 @@ fn a_cron_schedule_says_the_next_three_times_where_they_are_meant() {
 }
 
 #[test]
-fn the_url_is_said_only_to_who_may_see_it() {
+fn the_url_is_hidden_without_permission() {
     let text = text(&nightly(), None);
     assert!(
         text.contains("hidden (requires the editor or admin role)"),
@@ -121,7 +121,7 @@ fn the_url_is_said_only_to_who_may_see_it() {
 }
 
 #[test]
-fn a_url_that_cannot_be_opened_hides_nothing_else_and_says_the_remedy() {
+fn an_undecryptable_url_shows_the_fix_and_hides_no_other_field() {
     let message = "the ping URL cannot be shown: it was sealed with another key";
     let hint = "pings count all the same; `vigilmon heartbeat rotate` gives it another URL";
     let why = Failure::new(exit::FAILED, message, hint);
@@ -132,7 +132,7 @@ fn a_url_that_cannot_be_opened_hides_nothing_else_and_says_the_remedy() {
 }
 
 #[test]
-fn nothing_is_expected_of_a_new_one() {
+fn a_new_heartbeat_expects_no_ping() {
     let mut heartbeat = nightly();
     heartbeat.state = Some(v1::HeartbeatState {
         status: v1::HeartbeatStatus::New.into(),
@@ -148,7 +148,7 @@ fn nothing_is_expected_of_a_new_one() {
 }
 
 #[test]
-fn the_times_of_a_new_one_are_said_before_its_first_ping() {
+fn cron_times_are_shown_before_the_first_ping() {
     let mut heartbeat = berlin();
     heartbeat.state = Some(v1::HeartbeatState {
         status: v1::HeartbeatStatus::New.into(),
@@ -166,7 +166,7 @@ fn the_times_of_a_new_one_are_said_before_its_first_ping() {
 }
 
 #[test]
-fn what_came_with_the_last_ping_stands_below_it() {
+fn the_message_of_the_last_ping_is_shown_below_it() {
     let now = Time::from_millis(NOW);
     let shown = |said: &str| lines(&nightly(), &Seen::Hidden, Some(said), now).join("\n");
     let said = "1h ago: success\n                disk full\n";
@@ -179,7 +179,7 @@ fn what_came_with_the_last_ping_stands_below_it() {
 }
 
 #[test]
-fn a_row_keeps_to_what_a_list_needs() {
+fn a_table_row_has_only_the_summary_columns() {
     let now = Time::from_millis(NOW);
     let wanted = ["nightly_cleanup", "up", "every 25h", "1h ago", "in 1d"];
     assert_eq!(row(&nightly(), now), wanted);
@@ -187,7 +187,7 @@ fn a_row_keeps_to_what_a_list_needs() {
 }
 
 #[test]
-fn only_what_is_held_against_a_job_is_overdue() {
+fn a_heartbeat_that_is_up_is_not_overdue() {
     let now = Time::from_millis(NOW);
     let mut heartbeat = berlin();
     let state = heartbeat.state.get_or_insert_default();
@@ -203,7 +203,7 @@ fn only_what_is_held_against_a_job_is_overdue() {
 }
 
 #[test]
-fn scripts_read_the_schedule_by_its_sort() {
+fn the_json_fields_depend_on_the_schedule_type() {
     let value = json(&nightly());
     assert_eq!(
         (&value["kind"], &value["status"]),
@@ -226,7 +226,7 @@ fn scripts_read_the_schedule_by_its_sort() {
 }
 
 #[test]
-fn a_missing_ping_is_overdue_and_a_run_is_said_once() {
+fn a_missing_ping_is_overdue_and_a_run_is_shown_once() {
     let mut heartbeat = berlin();
     let state = heartbeat.state.get_or_insert_default();
     state.reason = "running for 1m2s".to_owned();

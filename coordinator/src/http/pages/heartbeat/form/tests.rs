@@ -8,7 +8,7 @@ use vigilmon_proto::convert::heartbeat::draft_noting;
 
 use super::*;
 use crate::api::Resources;
-use crate::http::pages::fields::Lists;
+use crate::http::pages::fields::FormOptions;
 
 type Pairs<'a> = &'a [(&'a str, &'a str)];
 
@@ -22,9 +22,9 @@ fn form() -> Form<v1::HeartbeatSpec> {
     }
 }
 
-fn sent(pairs: Pairs) -> Given {
+fn sent(pairs: Pairs) -> FormValues {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    Given::sent(pairs.iter().map(own).collect())
+    FormValues::from_pairs(pairs.iter().map(own).collect())
 }
 
 fn message(pairs: Pairs) -> v1::HeartbeatSpec {
@@ -32,7 +32,7 @@ fn message(pairs: Pairs) -> v1::HeartbeatSpec {
 }
 
 /// Validates the form as the API layer does.
-fn validate(given: &Given) -> Result<HeartbeatSpec, Problems> {
+fn validate(given: &FormValues) -> Result<HeartbeatSpec, Problems> {
     let mut problems = Problems::none();
     let spec = read(&form(), given.clone(), None, &mut problems);
     let draft = draft_noting(given.one("name"), &spec, &mut problems);
@@ -51,8 +51,8 @@ fn invalid_fields(pairs: Pairs) -> Vec<String> {
     problems.map(|one| one.field.clone()).collect()
 }
 
-fn render(given: &Given, problems: &Problems) -> String {
-    let lists = Lists::of(&Resources::empty(), &NEW);
+fn render(given: &FormValues, problems: &Problems) -> String {
+    let lists = FormOptions::of(&Resources::empty(), &NEW);
     form().fields(given, &lists, problems).to_string()
 }
 
@@ -90,12 +90,12 @@ fn empty_fields_use_the_defaults() {
 #[test]
 fn the_browser_time_zone_never_replaces_that_of_a_cron_schedule() {
     let none = Problems::none();
-    let empty = render(&Given::default(), &none);
+    let empty = render(&FormValues::default(), &none);
     assert!(empty.contains("value=\"period\" checked") && empty.contains("data-zone"));
     assert!(empty.contains("<option value=\"Asia/Kathmandu\">"));
 
     let stored = message(&[&CRON[..], &[("grace", "10m")]].concat());
-    let mut given = form().filled("job", &stored, &Lists::default());
+    let mut given = form().filled("job", &stored, &FormOptions::default());
     select_schedule(&form(), &stored, &mut given);
     assert_eq!((given.one("tz"), given.one("grace")), ("UTC", "10m"));
     let filled = render(&given, &none);
@@ -117,7 +117,7 @@ fn a_pasted_crontab_line_gets_a_remedy_without_flags() {
 fn a_conflict_lists_the_changes_by_label() {
     let stored = message(&[("every", "25h")]);
     let wanted = message(&[&CRON[..], &[("post_only", "yes")]].concat());
-    let changes = form().changes(("job", &stored), ("job", &wanted), &Lists::default());
+    let changes = form().changes(("job", &stored), ("job", &wanted), &FormOptions::default());
     let changes: Vec<_> = changes
         .iter()
         .map(|one| format!("{}: {} → {}", one.field, one.from, one.to))
