@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// How long a lease lasts, by the database's clock.
 pub const LEASE: Duration = Duration::from_secs(8);

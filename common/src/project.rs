@@ -6,10 +6,10 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::id::ProjectId;
-use crate::name::{REGION_MAX, Region};
-use crate::problem::InvalidWord;
-use crate::time::Time;
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::name::{REGION_MAX, Region};
+use vigilmon_model::problem::InvalidWord;
+use vigilmon_model::time::Time;
 
 pub mod quota;
 

@@ -17,16 +17,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use vigilmon_model::id::{ChannelId, MonitorId};
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::Name;
+use vigilmon_model::plural::counted;
+use vigilmon_model::time::Time;
+
 use crate::heartbeat::Heartbeat;
-use crate::id::{ChannelId, MonitorId};
-use crate::monitor::Monitor;
-use crate::name::Name;
 use crate::notify::channel::{Channel, Route};
 use crate::notify::route::RouteNames;
-use crate::plural::counted;
 use crate::silence::Silence;
 use crate::status_page::StatusPage;
-use crate::time::Time;
 
 /// Most dependents that a warning lists by name.
 const DEPENDENTS_NAMED_MAX: usize = 10;

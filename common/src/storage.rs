@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use vigilmon_model::time::Time;
+
 use crate::incident::Incident;
 use crate::notify::routing::Routing;
-use crate::time::Time;
 
 pub mod disk;
 pub mod lost_commits;

@@ -6,11 +6,12 @@
 
 use std::time::Duration;
 
-use crate::id::{ChannelId, WarningId};
+use vigilmon_model::id::{ChannelId, WarningId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::Reason;
+use vigilmon_model::time::Time;
+
 use crate::incident::MonitorFacts;
-use crate::monitor::Severity;
-use crate::outcome::Reason;
-use crate::time::Time;
 
 /// One event of a warning.
 #[derive(Clone, Debug, Eq, PartialEq)]

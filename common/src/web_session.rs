@@ -12,8 +12,8 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
-use crate::id::ProjectId;
-use crate::time::Time;
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
 
 /// The lifetime of a sign-in link.
 pub const LINK_FOR: Duration = Duration::from_mins(10);

@@ -14,15 +14,16 @@ use futures_util::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use url::Url;
+use vigilmon_api::web_sessions;
+use vigilmon_api::web_sessions::{Permissions, WebSessions};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::clock::SharedClock;
 
 use crate::context;
-use crate::engine::Handle;
 use crate::http::Readiness;
 use crate::http::demo::Demo;
 use crate::options::{Options, StorageOptions};
-use crate::web_sessions::{self, Permissions, WebSessions};
 
 mod alive;
 mod certificates;

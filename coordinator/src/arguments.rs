@@ -2,12 +2,12 @@
 //! can be generated from it.
 
 use clap::{Parser, Subcommand};
+use vigilmon_store::FORMAT;
 
 use crate::copy::CopyArgs;
 use crate::init::InitArgs;
 use crate::options::{DaemonFlags, StorageFlags};
 use crate::restore::RestoreArgs;
-use crate::store::FORMAT;
 
 /// What `--version` prints after the binary's name: `0.2.0 (data format 12)`.
 #[must_use]

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
+use vigilmon_engine::engine::{Actor, Handle, NewApiToken};
 use vigilmon_runtime::files;
-
-use crate::engine::{Actor, Handle, NewApiToken};
 
 /// The name of the context file in the data directory.
 pub const FILE: &str = "context.toml";
@@ -75,7 +74,7 @@ fn unused_label(engine: &Handle) -> String {
 pub(crate) fn write(data: &Path, endpoint: String, keys: &Path, token: &str) -> anyhow::Result<()> {
     let path = data.join(FILE);
     let former = read(&path).ok();
-    let ca_file = keys.join(crate::tls::CA_FILE);
+    let ca_file = keys.join(vigilmon_store::tls::CA_FILE);
     let project = former
         .as_ref()
         .map_or_else(|| "default".to_owned(), |f| f.project.clone());

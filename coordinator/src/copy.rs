@@ -15,12 +15,14 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::{files, random};
+use vigilmon_store as store;
+use vigilmon_store::copy::{Contents, CopyError};
+use vigilmon_store::keys;
+use vigilmon_store::keys::Keys;
+use vigilmon_store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
+use vigilmon_store::{DataDir, backup};
 
 use crate::context;
-use crate::keys::{self, Keys};
-use crate::store::copy::{Contents, CopyError};
-use crate::store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
-use crate::store::{self, DataDir, backup};
 
 /// Copied with the keys, so that the CLI and the agents of `vigilmon up` keep their identities.
 const TOKEN_FILES: [&str; 2] = [context::FILE, context::AGENTS_FILE];

@@ -15,9 +15,10 @@ use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_runtime::settings::Given;
+use vigilmon_store::provision;
+use vigilmon_store::provision::ADMIN_FILE;
 
 use crate::options::{default_grpc_port, parse};
-use crate::provision::{self, ADMIN_FILE};
 
 mod directory;
 mod kubernetes;

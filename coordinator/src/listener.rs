@@ -14,12 +14,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::server::TlsStream;
-
-use crate::engine::IntakeStatus;
+use vigilmon_engine::engine::IntakeStatus;
 
 mod usage;
 
 use usage::IdleConnections;
+
+pub(crate) mod tls;
 
 pub(crate) use usage::{Evictable, Slot, Usage};
 

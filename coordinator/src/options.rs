@@ -11,18 +11,17 @@ use std::time::Duration;
 use clap::Args;
 use ipnet::IpNet;
 use url::Url;
+use vigilmon_api::oidc::Oidc;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::storage::disk::MinFree;
+use vigilmon_engine::smtp::{Authorities, Smtp};
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;
-
-use crate::oidc::Oidc;
-use crate::smtp::{Authorities, Smtp};
-use crate::store::postgres::DatabaseUrl;
-use crate::tls::Certificate;
+use vigilmon_store::postgres::DatabaseUrl;
+use vigilmon_store::tls::Certificate;
 
 mod check;
 mod oidc;

@@ -1,7 +1,7 @@
 //! Lets the host process test a running agent's liveness and reload its connection settings.
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::redact::Secret;
+use vigilmon_model::redact::Secret;
 
 use crate::link::{Dialer, InvalidLink};
 use crate::options::Options;

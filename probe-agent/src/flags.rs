@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Parser;
-use vigilmon_common::problem::Problems;
+use vigilmon_model::problem::Problems;
 use vigilmon_runtime::environment;
 use vigilmon_runtime::settings::Settings;
 use vigilmon_runtime::telemetry::Format;

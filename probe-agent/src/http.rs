@@ -17,7 +17,7 @@ use http_body_util::Empty;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use vigilmon_common::exposition::Format;
+use vigilmon_model::exposition::Format;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use crate::Agent;

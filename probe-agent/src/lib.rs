@@ -19,9 +19,9 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
 use tracing::info;
-use vigilmon_common::id::BootId;
-use vigilmon_common::session::agent::{Limits as Retain, Settings};
-use vigilmon_common::session::messages::Leave;
+use vigilmon_model::id::BootId;
+use vigilmon_model::session::agent::{Limits as Retain, Settings};
+use vigilmon_model::session::messages::Leave;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_runtime::{random, tls};

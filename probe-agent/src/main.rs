@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::error;
 use vigilmon_agent::flags::{Flags, Plan, Surroundings};
 use vigilmon_agent::{Agent, Control, Options, http};
-use vigilmon_common::redact::contains_token;
+use vigilmon_model::redact::contains_token;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::signals::{Hangups, Signals};
 use vigilmon_runtime::supervisor::Supervisor;

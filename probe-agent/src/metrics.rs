@@ -7,7 +7,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
-use vigilmon_common::outcome::OutcomeKind;
+use vigilmon_model::outcome::OutcomeKind;
 
 /// Labels of `vigilmon_agent_checks_total`.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]

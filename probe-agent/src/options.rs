@@ -1,12 +1,12 @@
 //! The agent's validated startup options.
 
 use url::{Host, Url};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::HostPort;
-use vigilmon_common::name::{Name, Region};
-use vigilmon_common::proxy::ProxySettings;
-use vigilmon_common::redact::Secret;
-use vigilmon_common::schedule::Limits;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::HostPort;
+use vigilmon_model::name::{Name, Region};
+use vigilmon_model::proxy::ProxySettings;
+use vigilmon_model::redact::Secret;
+use vigilmon_model::schedule::Limits;
 
 /// An agent's startup options.
 #[derive(Clone, Debug)]

@@ -5,13 +5,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vigilmon_common::certificate::Expiry;
-use vigilmon_common::monitor::{CAPABILITIES, MinValidity};
-use vigilmon_common::outcome::{Outcome, Reason};
-use vigilmon_common::result::{Observation, Phases};
-use vigilmon_common::schedule::CheckSpec;
-use vigilmon_common::time::Time;
-use vigilmon_common::trace::{CheckTrace, address_text};
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::{CAPABILITIES, MinValidity};
+use vigilmon_model::outcome::{Outcome, Reason};
+use vigilmon_model::result::{Observation, Phases};
+use vigilmon_model::schedule::CheckSpec;
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::{CheckTrace, address_text};
 
 /// The output of one check. The runner adds the start time.
 #[derive(Clone, Debug, Eq, PartialEq)]

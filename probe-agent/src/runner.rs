@@ -17,10 +17,12 @@ use tokio::task::{Id, JoinSet};
 use tokio::time::Sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::schedule::{self, Scheduler};
-use vigilmon_common::session::agent::{self, AgentEnd};
-use vigilmon_common::session::messages::{CoordinatorMessage, Leave, Welcome};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::schedule;
+use vigilmon_model::schedule::Scheduler;
+use vigilmon_model::session::agent;
+use vigilmon_model::session::agent::AgentEnd;
+use vigilmon_model::session::messages::{CoordinatorMessage, Leave, Welcome};
 use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tracing::warn;
-use vigilmon_common::name::Name;
-use vigilmon_common::redact::Secret;
-use vigilmon_common::session::agent::{AgentEnd, Checkpoint, Checkpoints, Saved};
-use vigilmon_common::time::Time;
+use vigilmon_model::name::Name;
+use vigilmon_model::redact::Secret;
+use vigilmon_model::session::agent::{AgentEnd, Checkpoint, Checkpoints, Saved};
+use vigilmon_model::time::Time;
 
 use crate::options::Options;
 use crate::time::AgentClock;

@@ -3,8 +3,8 @@
 //! It never steps, so reported ages are correct even if the wall clock changes. Every keepalive
 //! reveals its offset, which the coordinator corrects for.
 
-use vigilmon_common::schedule::Now;
-use vigilmon_common::time::Time;
+use vigilmon_model::schedule::Now;
+use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 
 #[derive(Clone)]

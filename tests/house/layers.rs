@@ -6,28 +6,21 @@ use crate::assert_no_findings;
 use crate::files;
 
 /// The workspace packages that each package may depend on. Test packages may depend on all.
-const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("vigilmon-common", &[]),
-    ("vigilmon-runtime", &["vigilmon-common"]),
-    ("vigilmon-proto", &["vigilmon-common"]),
+const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
+    ("vigilmon-model", ""),
+    ("vigilmon-common", "model"),
+    ("vigilmon-runtime", "model"),
+    ("vigilmon-proto", "common"),
+    ("vigilmon-agent", "model runtime proto"),
+    ("vigilmon-store", "common runtime proto"),
+    ("vigilmon-engine", "common runtime proto store"),
+    ("vigilmon-api", "common runtime proto store engine"),
+    ("vigilmon-web", "common runtime proto api"),
     (
         "vigilmon-coordinator",
-        &["vigilmon-common", "vigilmon-runtime", "vigilmon-proto"],
+        "common runtime proto store engine api web",
     ),
-    (
-        "vigilmon-agent",
-        &["vigilmon-common", "vigilmon-runtime", "vigilmon-proto"],
-    ),
-    (
-        "vigilmon",
-        &[
-            "vigilmon-common",
-            "vigilmon-runtime",
-            "vigilmon-proto",
-            "vigilmon-coordinator",
-            "vigilmon-agent",
-        ],
-    ),
+    ("vigilmon", "common runtime proto coordinator agent"),
 ];
 
 const TEST_PACKAGES: &[&str] = &[
@@ -57,6 +50,7 @@ const CORE_MAY_USE: &[&str] = &[
     "thiserror",
     "url",
     "uuid",
+    "vigilmon-model",
 ];
 
 /// Crates that the core must not depend on, even transitively.
@@ -64,25 +58,19 @@ const CORE_FORBIDDEN: &[&str] = &[
     "tokio", "tonic", "prost", "hyper", "axum", "tracing", "rand", "rustls", "sled", "fjall",
 ];
 
-/// For each coordinator module, the modules that it must not use.
-const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
+/// The layers within a crate: its directory, some of its modules, and the modules that those must not use.
+const FORBIDDEN_IMPORTS: &[(&str, &str, &str)] = &[
     (
-        "grpc",
-        &["app", "engine", "http", "notify", "rest", "store"],
+        "common",
+        "access decide fleet heartbeat history incident warning",
+        "maintenance notify silence status_page",
     ),
-    (
-        "http",
-        &["app", "engine", "grpc", "notify", "rest", "store"],
-    ),
-    ("rest", &["app", "engine", "grpc", "notify", "store"]),
-    ("api", &["app", "grpc", "http", "notify", "rest"]),
-    ("forward", &["app", "engine", "notify", "store"]),
-    ("channels", &["app", "grpc", "http", "notify"]),
-    ("notify", &["api", "app", "engine", "grpc", "http"]),
-    ("mailing", &["api", "app", "grpc", "http", "notify"]),
-    ("store", &["api", "app", "engine", "grpc", "http", "notify"]),
-    ("smtp", &["app", "engine", "grpc", "http", "notify"]),
-    ("engine", &["api", "app", "grpc", "http"]),
+    ("coordinator/engine", "notify smtp", "engine"),
+    ("coordinator/engine", "channels mailing smtp", "notify"),
+    ("coordinator/api", "api", "rest"),
+    ("coordinator", "grpc", "app http"),
+    ("coordinator", "http", "app grpc"),
+    ("coordinator", "forward", "app"),
 ];
 
 /// Storage engines, each of which only one file may use.
@@ -104,7 +92,10 @@ fn packages_have_only_allowed_workspace_dependencies() {
             continue;
         };
         for on in dependencies.iter().filter(|on| on.starts_with("vigilmon")) {
-            if !allowed.contains(&on.as_str()) {
+            if !allowed
+                .split(' ')
+                .any(|name| *on == format!("vigilmon-{name}"))
+            {
                 findings.push(format!("{package} depends on {on}"));
             }
         }
@@ -119,7 +110,7 @@ fn packages_have_only_allowed_workspace_dependencies() {
 fn the_core_has_no_runtime_network_or_randomness_dependency() {
     let ours = workspace_dependencies();
     let direct = ours["vigilmon-common"]
-        .iter()
+        .union(&ours["vigilmon-model"])
         .filter(|on| !CORE_MAY_USE.contains(&on.as_str()));
     let mut findings: Vec<String> = direct.map(|on| format!("it depends on {on}")).collect();
     let tree = files::cargo(&[
@@ -177,44 +168,42 @@ fn only_the_all_in_one_command_links_coordinator_and_agent() {
 }
 
 #[test]
-fn coordinator_modules_depend_only_on_lower_layers() {
+fn modules_depend_only_on_lower_layers() {
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
-        let Some(inner) = file.path.strip_prefix("coordinator/src/") else {
-            continue;
-        };
-        let part = inner.split(['/', '.']).next().unwrap_or_default();
-        let Some((_, denied)) = FORBIDDEN_IMPORTS.iter().find(|(name, _)| *name == part) else {
-            continue;
-        };
-        // The inputs of the public router constructors are re-exported from `http`.
-        let lines = code(&file.text).enumerate();
-        for (at, line) in lines.filter(|(_, line)| !line.starts_with("pub use crate::app::site::"))
-        {
-            for other in denied.iter().filter(|other| uses_module(line, other)) {
-                findings.push(format!(
-                    "{}: line of code {}: names {other}",
-                    file.path,
-                    at + 1
-                ));
+        let (directory, inner) = file.path.split_once("/src/").unwrap_or_default();
+        let module = inner.split(['/', '.']).next().unwrap_or_default();
+        let rules = FORBIDDEN_IMPORTS.iter().filter(|(of, modules, _)| {
+            *of == directory && modules.split(' ').any(|it| it == module)
+        });
+        for denied in rules.flat_map(|(.., denied)| denied.split(' ')) {
+            // The inputs of the public router constructors are re-exported from `http`.
+            let mut lines =
+                code(&file.text).filter(|line| !line.contains("pub use crate::app::site::"));
+            if lines.any(|line| uses_module(line, denied)) {
+                findings.push(format!("{} uses {denied}", file.path));
             }
         }
     }
-    assert_no_findings(
-        "the parts of the coordinator know each other along the arrows:",
-        &findings,
-    );
+    assert_no_findings("a module must not use a higher layer:", &findings);
 }
 
-/// The servers cannot name the engine's types. This also keeps them from using the public fields of
-/// their constructor inputs.
+/// These modules are in crates that depend on the engine, or could reach it through a public field.
 #[test]
 fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
-    let servers = ["grpc", "http", "rest"].map(|server| format!("coordinator/src/{server}/"));
+    let servers = [
+        "src/grpc",
+        "src/http",
+        "src/forward",
+        "api/src/rest",
+        "web/src",
+    ]
+    .map(|server| format!("coordinator/{server}/"));
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
         if servers.iter().any(|server| file.path.starts_with(server)) {
             let uses = [
+                "::engine::",
                 ".engine",
                 ".stores()",
                 ".directory()",

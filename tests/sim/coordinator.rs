@@ -13,10 +13,10 @@ use vigilmon_common::incident::Scope;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Step};
 use vigilmon_common::session::admission::Fences;
-use vigilmon_coordinator::engine::{self, Handle, IntakeStatus, ToAgent};
-use vigilmon_coordinator::metrics::Metrics;
-use vigilmon_coordinator::store::{AgentTokenRecord, Change, RegionRecord, Stores, memory};
+use vigilmon_engine::engine::{self, Handle, IntakeStatus, ToAgent};
+use vigilmon_engine::metrics::Metrics;
 use vigilmon_runtime::supervisor::Supervisor;
+use vigilmon_store::{AgentTokenRecord, Change, RegionRecord, Stores, memory};
 
 use crate::mutants::Mutant;
 use crate::outbox;

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use vigilmon_common::decide::detection_bound;
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::store::{ResultQuery, Stores};
+use vigilmon_store::{ResultQuery, Stores};
 
 use crate::dice::Dice;
 use crate::faults::{FOR_EVER, Fault, Kind};

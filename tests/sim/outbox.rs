@@ -10,10 +10,10 @@ use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{self, Answer, Delivery, Failure, Input, Limits, Report};
 use vigilmon_common::notify::row::{Row, RowSubject};
-use vigilmon_coordinator::engine::{Notifier, Waiting};
-use vigilmon_coordinator::notify::Channels;
-use vigilmon_coordinator::store::{Change, StateStore};
+use vigilmon_engine::engine::{Notifier, Waiting};
+use vigilmon_engine::notify::Channels;
 use vigilmon_runtime::clock::ClockSteps;
+use vigilmon_store::{Change, StateStore};
 
 use crate::coordinator::{Coordinator, channel, receiver};
 use crate::dice::Dice;

@@ -14,7 +14,7 @@ use vigilmon_common::session::coordinator::{
 };
 use vigilmon_common::session::messages::Ack;
 use vigilmon_common::session::{AgentMessage, CoordinatorMessage, agent};
-use vigilmon_coordinator::engine::{Arrival, SESSION_QUEUE, ToAgent};
+use vigilmon_engine::engine::{Arrival, SESSION_QUEUE, ToAgent};
 use vigilmon_proto::convert::session::{agent_message_from_wire, batch_from_wire};
 use vigilmon_proto::v1;
 use vigilmon_runtime::clock::ClockSteps;

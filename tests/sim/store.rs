@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
-use vigilmon_coordinator::store::{
+use vigilmon_store::{
     Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError,
 };
 

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::{sleep, timeout};
 use vigilmon_common::heartbeat::{Method, Signal};
-use vigilmon_coordinator::engine::{Actor, PingRequest};
-use vigilmon_coordinator::store::memory::MemoryHistory;
+use vigilmon_engine::engine::{Actor, PingRequest};
+use vigilmon_store::memory::MemoryHistory;
 
 use crate::coordinator::{Coordinator, configured_stores};
 use crate::dice::Dice;
@@ -18,7 +18,7 @@ use crate::world::{JOB_EVERY, secs};
 use crate::{agent, maintenance};
 
 /// Returns the coordinator's stores.
-pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_coordinator::store::Stores {
+pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_store::Stores {
     let world = &sim.world;
     let mut stores = configured_stores(world).await;
     let mut coordinator = Coordinator::start(sim, &stores).await;

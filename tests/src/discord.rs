@@ -340,8 +340,8 @@ fn size(text: &str) -> usize {
 mod tests {
     use super::*;
 
-    fn said(body: &Value) -> Result<(), Refusal> {
-        judge(HOOK, body)
+    fn said(body: &Value) -> Result<(), Rejection> {
+        validate(HOOK, body)
     }
 
     fn embed(title: usize, fields: usize, value: usize) -> Value {
@@ -352,7 +352,7 @@ mod tests {
     #[test]
     fn the_retry_delay_unit_depends_on_the_api_version() {
         let told = |version| {
-            let response = limited(1.25, version);
+            let response = rate_limit_response(1.25, version);
             let header = response.headers()["retry-after"]
                 .to_str()
                 .unwrap()
@@ -388,6 +388,6 @@ mod tests {
             assert_eq!(embeds(bad), Err(Rejection::Invalid(field)), "{field}");
         }
         let other = ("1", "2");
-        assert_eq!(judge(other, &json!({})), Err(Rejection::UnknownWebhook));
+        assert_eq!(validate(other, &json!({})), Err(Rejection::UnknownWebhook));
     }
 }

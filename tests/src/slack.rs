@@ -225,7 +225,7 @@ mod tests {
     fn word(body: Value) -> Result<(), (u16, &'static str)> {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, "application/json".parse().unwrap());
-        judge(HOOK.trim_start_matches('/'), &headers, &body)
+        validate(HOOK.trim_start_matches('/'), &headers, &body)
     }
 
     fn section(length: usize) -> Value {

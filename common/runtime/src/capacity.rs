@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use vigilmon_common::schedule::Limits;
+use vigilmon_model::schedule::Limits;
 
 use crate::descriptors;
 

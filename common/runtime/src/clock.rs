@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use vigilmon_common::time::Time;
+use vigilmon_model::time::Time;
 
 /// A source of time. Wall time may jump; monotonic time never does.
 pub trait Clock: Send + Sync + 'static {

@@ -6,7 +6,8 @@
 use std::ffi::{OsStr, OsString};
 
 use clap::{Arg, ArgMatches, Command, CommandFactory, Parser};
-use vigilmon_common::text::{self, InvalidValue};
+use vigilmon_model::text;
+use vigilmon_model::text::InvalidValue;
 
 use crate::terminal;
 

@@ -1,13 +1,13 @@
 //! Reads small files with a size limit, and writes files atomically.
 //!
-//! [`vigilmon_common::text`] decodes what is read.
+//! [`vigilmon_model::text`] decodes what is read.
 
 use std::fs::{self, File};
 use std::io::{Error, ErrorKind, Read, Result, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use vigilmon_common::text;
+use vigilmon_model::text;
 
 use crate::random;
 

@@ -1,8 +1,8 @@
-//! Reads the `--allow-net` setting of both daemons. The syntax is in [`vigilmon_common::address`].
+//! Reads the `--allow-net` setting of both daemons. The syntax is in [`vigilmon_model::address`].
 
 use ipnet::IpNet;
-use vigilmon_common::address;
-use vigilmon_common::problem::Problems;
+use vigilmon_model::address;
+use vigilmon_model::problem::Problems;
 
 use crate::settings::Given;
 

@@ -1,17 +1,17 @@
 //! Reads the outbound proxy settings of both daemons, and opens `CONNECT` tunnels.
 //!
-//! The rules are in [`vigilmon_common::proxy`]. The tunnel connector of `hyper-util` is not used,
+//! The rules are in [`vigilmon_model::proxy`]. The tunnel connector of `hyper-util` is not used,
 //! because its errors do not distinguish 403, 502 and a response that is not HTTP.
 
 use std::pin::pin;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use vigilmon_common::problem::Problems;
-use vigilmon_common::proxy::{
+use vigilmon_model::problem::Problems;
+use vigilmon_model::proxy::{
     Bypass, Proxy, ProxySettings, TUNNEL_TIMEOUT, TunnelFault, is_tunnel_open,
 };
-use vigilmon_common::redact::Secret;
+use vigilmon_model::redact::Secret;
 
 use crate::environment;
 use crate::settings::{Given, Settings, all_over};

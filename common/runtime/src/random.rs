@@ -2,7 +2,7 @@
 
 use rand::TryRng;
 use rand::rngs::SysRng;
-use vigilmon_common::time::Time;
+use vigilmon_model::time::Time;
 
 /// Cryptographically secure random bytes.
 ///

@@ -11,9 +11,9 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use toml::de::{DeTable, DeValue};
-use vigilmon_common::plural::counted;
-use vigilmon_common::problem::Problems;
-use vigilmon_common::{redact, scalar, text};
+use vigilmon_model::plural::counted;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::{redact, scalar, text};
 
 use crate::files;
 

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use tracing_subscriber::{EnvFilter, reload};
-use vigilmon_common::redact::mask_tokens;
+use vigilmon_model::redact::mask_tokens;
 
 /// Libraries that are verbose at `info`, or that can log secrets below it: h2 quotes the URL of a
 /// malformed request, and tungstenite quotes messages. A filter that names them overrides this.
@@ -112,13 +112,57 @@ impl Write for MaskedStderr {
 }
 
 fn parse(filter: &str) -> Result<EnvFilter, InvalidLogging> {
-    EnvFilter::try_new(format!("{LIBRARY_FILTER},{filter}"))
+    let aliases: String = filter.split(',').flat_map(aliases).collect();
+    EnvFilter::try_new(format!("{LIBRARY_FILTER},{aliases}{filter}"))
         .map_err(|error| invalid(filter, &error))
+}
+
+/// Extends a directive for `vigilmon_coordinator`, or one of its modules, to the internal crates.
+fn aliases(directive: &str) -> impl Iterator<Item = String> {
+    const CRATES: [(&str, &str); 6] = [
+        ("", "store"),
+        ("", "engine"),
+        ("", "api"),
+        ("", "web"),
+        ("::store", "store"),
+        ("::http", "web"),
+    ];
+    let path = directive.strip_prefix("vigilmon_coordinator");
+    CRATES.into_iter().filter_map(move |(module, name)| {
+        Some(format!("vigilmon_{name}{},", path?.strip_prefix(module)?))
+    })
 }
 
 fn invalid(filter: &str, error: &dyn std::error::Error) -> InvalidLogging {
     InvalidLogging::Filter {
         filter: filter.to_owned(),
         error: error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::{Level, enabled};
+
+    #[test]
+    fn filters_on_the_coordinator_apply_to_its_internal_crates() {
+        for (module, expected) in [
+            ("", [true, true, true, true]),
+            ("::store", [true, false, false, false]),
+            ("::notify", [false, true, false, false]),
+            ("::rest", [false, false, true, false]),
+            ("::http::pages", [false, false, false, true]),
+        ] {
+            let filter = super::parse(&format!("warn,vigilmon_coordinator{module}=debug")).unwrap();
+            let subscriber = tracing_subscriber::fmt().with_env_filter(filter).finish();
+            let _guard = tracing::subscriber::set_default(subscriber);
+            let found = [
+                enabled!(target: "vigilmon_store::postgres", Level::DEBUG),
+                enabled!(target: "vigilmon_engine::notify::worker", Level::DEBUG),
+                enabled!(target: "vigilmon_api::rest", Level::DEBUG),
+                enabled!(target: "vigilmon_web::pages", Level::DEBUG),
+            ];
+            assert_eq!(found, expected, "{module}");
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use vigilmon_common::redact::{contains_token, mask_tokens};
+use vigilmon_model::redact::{contains_token, mask_tokens};
 
 /// The exit code for invalid arguments or settings.
 const EXIT_USAGE: u8 = 2;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_common::text;
+use vigilmon_model::text;
 
 /// Installs aws-lc-rs as the process-wide provider. Call it first at startup. Idempotent.
 pub fn install_provider() {

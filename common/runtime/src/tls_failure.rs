@@ -7,7 +7,7 @@ use std::iter::successors;
 
 use rustls::{AlertDescription, CertificateError};
 use rustls_pki_types::UnixTime;
-use vigilmon_common::time::Time;
+use vigilmon_model::time::Time;
 
 /// Why a TLS connection failed.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use rustix::fs::{Access, StatVfsMountFlags};
 use rustix::process::{getegid, geteuid, getgroups};
-use vigilmon_common::shell::shell_word;
+use vigilmon_model::shell::shell_word;
 
 /// On the host, the path in the command may be the data of another installation.
 const IN_CONTAINER: &str = "for a container, apply it to the mounted host path, or use --user";

@@ -1,11 +1,12 @@
 //! Creating accounts, and changing their passwords, second factors and identities.
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use super::{
     ACCOUNTS_MAX, Account, AccountError, Accounts, Credentials, Email, Identity, Member,
     MemberRole, Totp, Update,
 };
-use crate::id::ProjectId;
-use crate::time::Time;
 use crate::web_session::Digest;
 
 impl Account {

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use super::{Account, AccountChange, Email, Identity, Link, Member, MemberRole, Session};
-use crate::id::ProjectId;
-use crate::time::Time;
 use crate::web_session::Digest;
 
 /// All accounts, memberships, sessions and links of an installation.

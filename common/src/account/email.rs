@@ -5,8 +5,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use url::Host;
-
-use crate::name::composed;
+use vigilmon_model::name::composed;
 
 /// The limits of RFC 5321 and RFC 1035, in bytes.
 const ADDRESS_MAX: usize = 254;

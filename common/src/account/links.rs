@@ -8,12 +8,13 @@
 //! - The account is unverified. When the owner of the address resets the password, its sessions end
 //!   and its identity is unlinked.
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use super::{
     Account, AccountChange, AccountError, Accounts, Email, Identity, LINK_LIFETIME, LINKS_MAX,
     Link, LinkPurpose, Member, MemberRole, Update,
 };
-use crate::id::ProjectId;
-use crate::time::Time;
 use crate::web_session::Digest;
 
 /// What a valid link allows.

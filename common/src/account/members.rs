@@ -1,11 +1,12 @@
 //! Inviting, changing and removing members, and removing accounts.
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use super::{
     AccountChange, AccountError, Accounts, Email, Invitation, MEMBERS_MAX, Member, MemberRole,
     Update,
 };
-use crate::id::ProjectId;
-use crate::time::Time;
 
 impl Accounts {
     /// Invites an address, replacing its pending invitation. The result does not depend on whether the

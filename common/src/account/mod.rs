@@ -7,8 +7,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::id::ProjectId;
-use crate::time::Time;
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use crate::web_session::{Digest, IDLE_FOR, SESSION_FOR};
 
 mod credentials;

@@ -1,9 +1,10 @@
 //! Starting, refreshing and ending sessions.
 
+use vigilmon_model::time::Time;
+
 use super::{
     AccountChange, AccountError, Accounts, Credentials, Email, SESSIONS_MAX, Session, Update,
 };
-use crate::time::Time;
 use crate::web_session::Digest;
 
 impl Accounts {

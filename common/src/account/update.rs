@@ -1,7 +1,8 @@
 //! The result of a command: the records to store, and the entries for the audit log.
 
+use vigilmon_model::id::ProjectId;
+
 use super::{Account, Email, Link, Member, Session};
-use crate::id::ProjectId;
 use crate::web_session::Digest;
 
 /// A change to one record. A `Put` replaces the record with the same key.

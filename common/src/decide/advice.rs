@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::plural::counted;
+use vigilmon_model::quorum::{InvalidQuorum, Policy, Quorum};
+use vigilmon_model::rdap;
+
 use super::{Status, View, rules};
 use crate::incident::Standing;
-use crate::monitor::MonitorSpec;
-use crate::plural::counted;
-use crate::quorum::{InvalidQuorum, Policy, Quorum};
-use crate::rdap;
 
 /// The time allowed between a decision and its notification.
 const NOTIFICATION_DELAY: Duration = Duration::from_secs(1);

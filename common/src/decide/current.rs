@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::outcome::Reason;
+use vigilmon_model::time::Time;
+
 use super::MonitorState;
 use super::scope::severity_in;
 use super::voter::Streak;
 use crate::incident::Incident;
-use crate::monitor::MonitorSpec;
-use crate::outcome::Reason;
-use crate::time::Time;
 
 /// How many changes of an incident's reason are committed promptly.
 const PROMPT_SAVES: u8 = 3;

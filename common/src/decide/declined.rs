@@ -4,13 +4,15 @@
 //! That follows from its configuration and is no fault. A lost, blind or overloaded region still
 //! counts, because a fault must not make it easier to open an incident.
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::identity;
+use vigilmon_model::identity::Place;
+use vigilmon_model::name::Region;
+use vigilmon_model::quorum::Quorum;
+use vigilmon_model::time::Time;
+
 use super::voter::Voter;
 use super::{Effect, MonitorState, WARM_UP};
-use crate::id::AgentId;
-use crate::identity::{self, Place};
-use crate::name::Region;
-use crate::quorum::Quorum;
-use crate::time::Time;
 
 impl MonitorState {
     /// Records whether a connected agent rejects the monitor or cannot be assigned to it. This takes

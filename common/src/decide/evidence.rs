@@ -4,12 +4,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::plural::counted;
+use vigilmon_model::time::Time;
+
 use super::MonitorState;
 use super::region::RegionState;
 use super::voter::{Vote, Voter};
 use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Standing};
-use crate::plural::counted;
-use crate::time::Time;
 
 /// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decision<'a> {
@@ -234,7 +235,7 @@ impl MonitorState {
             .count();
         let lasting = match self.rules.down_after {
             Duration::ZERO => String::new(),
-            after => format!(" for at least {}", crate::duration::format(after)),
+            after => format!(" for at least {}", vigilmon_model::duration::format(after)),
         };
         format!(
             "{} voted down{lasting} ({confirmed} confirmed); quorum is {} of {} ({})",
@@ -340,5 +341,5 @@ fn agent_evidence(voter: &Voter, now: Time) -> AgentEvidence {
 
 /// Formats a duration, truncated to seconds.
 fn format_seconds(span: Duration) -> String {
-    crate::duration::format(Duration::from_secs(span.as_secs()))
+    vigilmon_model::duration::format(Duration::from_secs(span.as_secs()))
 }

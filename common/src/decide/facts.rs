@@ -3,11 +3,12 @@
 //! Every monitor holds one, but only incidents and warnings read it. A map with a single label would take
 //! more than 500 bytes.
 
-use crate::annotations::Annotations;
-use crate::id::{MonitorId, ProjectId};
+use vigilmon_model::annotations::Annotations;
+use vigilmon_model::id::{MonitorId, ProjectId};
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::Name;
+
 use crate::incident::MonitorFacts;
-use crate::monitor::Monitor;
-use crate::name::Name;
 
 #[derive(Clone, Debug)]
 pub(super) struct Facts {

@@ -7,11 +7,12 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::time::Time;
+
 use super::evidence::Decision;
 use super::{Effect, MonitorState};
-use crate::duration;
 use crate::incident::{Author, Scope, TransitionKind};
-use crate::time::Time;
 
 const HOUR: Duration = Duration::from_secs(3600);
 

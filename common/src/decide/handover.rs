@@ -9,9 +9,10 @@
 //!
 //! This module does not assign monitors: see [`crate::fleet::pool`].
 
+use vigilmon_model::time::Time;
+
 use super::MonitorState;
 use super::voter::{Streak, Vote, Voter};
-use crate::time::Time;
 
 impl MonitorState {
     /// Drops the votes of disconnected agents that a connected agent has taken over.

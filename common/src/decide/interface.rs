@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::Region;
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+use vigilmon_model::vote::SummaryEntry;
+
 use super::flapping::Flapping;
 use super::pending::PendingOutage;
 use super::view::Status;
-use crate::id::AgentId;
 use crate::incident::{ActionKind, Incident, IncidentLogOf};
-use crate::monitor::Monitor;
-use crate::name::Region;
-use crate::result::CheckResult;
-use crate::time::Time;
-use crate::vote::SummaryEntry;
 use crate::warning::{Warned, Warning};
 
 /// An event for a monitor's state machine.

@@ -1,11 +1,12 @@
 //! Evaluates a monitor after each input: recounts the votes, applies all possible incident
 //! transitions, publishes the status and schedules the next evaluation.
 
+use vigilmon_model::time::Time;
+
 use super::region::{RegionState, tally};
 use super::voter::Vote;
 use super::{Activity, Effect, MonitorState, STEPS_MAX, Said, Status, WARM_UP};
 use crate::incident::Scope;
-use crate::time::Time;
 
 impl MonitorState {
     pub(super) fn evaluate(&mut self, now: Time, effects: &mut Vec<Effect>) {
@@ -108,7 +109,7 @@ impl MonitorState {
         if !self.durable.muted_regions.is_empty() {
             let muted = self.durable.muted_regions.len();
             let regions = &self.regions;
-            let is_still_failing = |name: &crate::name::Region| {
+            let is_still_failing = |name: &vigilmon_model::name::Region| {
                 let region = regions.iter().find(|region| region.name == *name);
                 region.is_some_and(|region| !region.is_live_up())
             };

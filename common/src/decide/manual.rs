@@ -8,12 +8,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::OutcomeKind;
+use vigilmon_model::time::Time;
+
 use super::rounds::check_now;
 use super::{Effect, MonitorState};
 use crate::incident::{ActionKind, Author, Refusal, Resolution, Scope};
-use crate::name::Region;
-use crate::outcome::OutcomeKind;
-use crate::time::Time;
 
 impl MonitorState {
     /// Requests checks that count as votes, from a region's agents that disagree with a manual check.

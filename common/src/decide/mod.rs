@@ -21,13 +21,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::id::{AgentId, Epoch, MonitorId};
+use vigilmon_model::id::{AgentId, Epoch, MonitorId};
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::Outcome;
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Refusal};
-use crate::monitor::Monitor;
-use crate::name::Region;
-use crate::outcome::Outcome;
-use crate::result::CheckResult;
-use crate::time::Time;
 
 mod advice;
 mod constants;

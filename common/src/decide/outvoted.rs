@@ -1,11 +1,12 @@
 //! The per-monitor side of [`crate::fleet::quarantine`]: finds outvoted regions, and excludes the
 //! votes of quarantined ones.
 
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+
 use super::MonitorState;
 use super::region::RegionState;
 use super::voter::Vote;
-use crate::name::Region;
-use crate::time::Time;
 
 /// A region that keeps reporting a monitor as down while the others report it as up.
 #[derive(Clone, Debug, Eq, PartialEq)]

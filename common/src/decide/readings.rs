@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use vigilmon_model::monitor::draft::REGIONS_MAX;
+use vigilmon_model::outcome::{OutcomeKind, Reason};
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+
 use super::voter::{Streak, Voter};
 use super::{Activity, FUTURE_MAX, MonitorState, Status};
-use crate::monitor::draft::REGIONS_MAX;
-use crate::outcome::{OutcomeKind, Reason};
 use crate::recent_history::{Causes, RecentHistory, SegmentState};
-use crate::result::CheckResult;
-use crate::time::Time;
 
 /// The latest measurements of a monitor.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -13,10 +13,11 @@
 //!
 //! An Up vote is `live` if it would hold even if all votes restored from summaries were Down.
 
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+
 use super::rules::Rules;
 use super::voter::{Vote, Voter};
-use crate::name::Region;
-use crate::time::Time;
 
 /// One assigned region.
 #[derive(Clone, Debug)]

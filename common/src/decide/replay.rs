@@ -4,10 +4,11 @@
 //! existed. The monitor is evaluated once, after the last result. These votes then decide nothing
 //! until they are renewed.
 
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+
 use super::voter::Vote;
 use super::{Effect, MonitorState};
-use crate::result::CheckResult;
-use crate::time::Time;
 
 impl MonitorState {
     pub(super) fn replay(&mut self, result: &CheckResult, now: Time, effects: &mut Vec<Effect>) {

@@ -14,13 +14,14 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::identity;
+use vigilmon_model::result::Run;
+use vigilmon_model::time::Time;
+
 use super::rules::{self, SPACING};
 use super::voter::Vote;
 use super::{CheckNow, Effect, MonitorState};
-use crate::id::AgentId;
-use crate::identity;
-use crate::result::Run;
-use crate::time::Time;
 
 /// Above this interval, scheduled checks would detect a recovery too late.
 const POLL_ABOVE_INTERVAL: Duration = Duration::from_secs(60);

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_model::certificate::ExpiryWarnings;
+use vigilmon_model::monitor::http::DegradedLatency;
+use vigilmon_model::monitor::{Meaning, MonitorSpec, Severity};
+use vigilmon_model::quorum::{Policy, Quorum};
+
 use super::Constants;
-use crate::certificate::ExpiryWarnings;
-use crate::monitor::http::DegradedLatency;
-use crate::monitor::{Meaning, MonitorSpec, Severity};
-use crate::quorum::{Policy, Quorum};
 
 /// The upper limit of `correlation_window`.
 const CORRELATION_WINDOW_MAX: Duration = Duration::from_secs(600);

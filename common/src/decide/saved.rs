@@ -11,14 +11,15 @@
 //! An incident closes if none of its affected regions is still assigned, because none could resolve
 //! it.
 
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::time::Time;
+
 use super::facts::Facts;
 use super::region::RegionState;
 use super::rules::Rules;
 use super::scope::severity_in;
 use super::{Activity, Effect, MonitorState};
 use crate::incident::{Author, Resolution};
-use crate::monitor::Monitor;
-use crate::time::Time;
 
 impl MonitorState {
     pub(super) fn on_saved(&mut self, monitor: &Monitor, now: Time, effects: &mut Vec<Effect>) {
@@ -66,7 +67,7 @@ impl MonitorState {
     }
 
     /// Sets the assigned regions, and keeps the state of those that remain.
-    pub(super) fn assign(&mut self, regions: &[crate::name::Region], now: Time) {
+    pub(super) fn assign(&mut self, regions: &[vigilmon_model::name::Region], now: Time) {
         let mut known = std::mem::take(&mut self.regions);
         self.regions.reserve_exact(regions.len());
         for name in regions {

@@ -18,17 +18,18 @@
 //!
 //! Manual actions, pauses and edits close incidents in [`super::manual`] and [`super::saved`].
 
+use vigilmon_model::identity;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::time::Time;
+
 use super::evidence::Decision;
 use super::region::RegionState;
 use super::times::onset_streak;
 use super::voter::{Streak, Vote};
 use super::{Effect, MonitorState};
-use crate::identity;
 use crate::incident::{
     Author, Incident, IncidentStatus, Resolution, Scope, Subject, TransitionKind,
 };
-use crate::monitor::Severity;
-use crate::time::Time;
 
 /// An incident's severity, given its scope and the monitor's severity.
 pub(super) const fn severity_in(scope: Scope, severity: Severity) -> Severity {
@@ -330,7 +331,7 @@ impl MonitorState {
             .collect()
     }
 
-    fn regions_of(&self, indexes: &[usize]) -> Vec<crate::name::Region> {
+    fn regions_of(&self, indexes: &[usize]) -> Vec<vigilmon_model::name::Region> {
         indexes
             .iter()
             .map(|&index| self.regions[index].name.clone())

@@ -5,11 +5,12 @@
 //! another check. Otherwise, each recovery would replace the comparison with its own last seconds,
 //! in which regions disagree only because they check at different times.
 
+use vigilmon_model::time::Time;
+
 use super::MonitorState;
 use super::voter::Streak;
 use crate::incident::Snapshot;
 use crate::incident::snapshot::{self, Cause, Sample};
-use crate::time::Time;
 
 /// A change that waits for confirmation.
 #[derive(Clone, Debug)]

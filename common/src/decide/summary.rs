@@ -6,11 +6,12 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::time::Time;
+use vigilmon_model::vote::SummaryEntry;
+
 use super::voter::Vote;
 use super::{Activity, Effect, MonitorState};
-use crate::id::AgentId;
-use crate::time::Time;
-use crate::vote::SummaryEntry;
 
 /// Transit time makes a summary's latest result appear slightly newer than it is.
 const AGE_SLACK: Duration = Duration::from_secs(1);

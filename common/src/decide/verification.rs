@@ -7,15 +7,16 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::result::{CheckResult, Run};
+use vigilmon_model::time::Time;
+
 use super::interface;
 use super::rounds::check_now;
 use super::rules::{self, SPACING};
 use super::voter::{Streak, Vote, Voter};
 use super::{Activity, Effect, MonitorState, Status, WARM_UP};
-use crate::id::AgentId;
-use crate::monitor::Monitor;
-use crate::result::{CheckResult, Run};
-use crate::time::Time;
 
 /// The verifications of one monitor.
 #[derive(Clone, Debug)]

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::id::IncidentId;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::plural::counted;
+use vigilmon_model::time::Time;
+
 use super::region::RegionState;
 use super::{Activity, MonitorState};
-use crate::duration;
-use crate::id::IncidentId;
 use crate::incident::Standing;
-use crate::name::Region;
-use crate::outcome::{OutcomeKind, Reason, ReasonCode};
-use crate::plural::counted;
-use crate::time::Time;
 
 /// A monitor's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]

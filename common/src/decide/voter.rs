@@ -11,15 +11,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::id::AgentId;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::CheckTrace;
+use vigilmon_model::vote::SummaryEntry;
+
 use super::rules::Rules;
-use crate::certificate::Expiry;
-use crate::id::AgentId;
-use crate::name::Region;
-use crate::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
-use crate::result::CheckResult;
-use crate::time::Time;
-use crate::trace::CheckTrace;
-use crate::vote::SummaryEntry;
 
 /// How long a disconnected agent's vote still counts.
 const DISCONNECT_GRACE: Duration = Duration::from_secs(60);

@@ -16,13 +16,15 @@
 
 use std::time::Duration;
 
+use vigilmon_model::certificate;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::duration;
+use vigilmon_model::id::{ChannelId, WarningId};
+use vigilmon_model::identity;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::time::Time;
+
 use super::{Activity, Effect, MonitorState, Status};
-use crate::certificate::{self, Expiry};
-use crate::duration;
-use crate::id::{ChannelId, WarningId};
-use crate::identity;
-use crate::outcome::{Reason, ReasonCode};
-use crate::time::Time;
 use crate::warning::{DegradedWarning, Warning, WarningAbout};
 
 /// The number of intervals without slow responses that clears a warning.

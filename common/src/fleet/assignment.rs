@@ -1,10 +1,10 @@
 //! Assigns each monitor to up to [`REPLICAS`] agents per region. Rendezvous hashing ensures that an
 //! agent that joins or leaves moves only its own monitors.
 
-use crate::id::{AgentId, MonitorId};
-use crate::identity::h;
-use crate::time::Time;
 use std::time::Duration;
+use vigilmon_model::id::{AgentId, MonitorId};
+use vigilmon_model::identity::h;
+use vigilmon_model::time::Time;
 
 /// The maximum number of agents per region that check a monitor. With two, losing one leaves no
 /// gap, and the load on the target only doubles.

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use crate::id::AgentId;
+use vigilmon_model::id::AgentId;
 
 /// The parameters of a token bucket.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,14 +1,15 @@
 //! Compares the number of monitors assigned to a region's agents with an agent's limit.
 //!
 //! The assignment ignores the limit, and an agent rejects the excess itself (see
-//! [`crate::session::agent`]). This module only decides what to report about it.
+//! [`vigilmon_model::session::agent`]). This module only decides what to report about it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::name::Region;
+use vigilmon_model::session::agent::MONITORS_MAX;
+
 use super::assignment::REPLICAS;
-use crate::name::Region;
-use crate::session::agent::MONITORS_MAX;
 
 /// The number of monitors from which an agent is near its limit: 90%.
 const NEAR_LIMIT: usize = MONITORS_MAX / 10 * 9;

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::monitor::MonitorSpec;
-use crate::monitor::draft::REGIONS_MAX;
-use crate::name::Region;
-use crate::plural::counted;
-use crate::problem::Problems;
-use crate::quorum::{InvalidQuorum, Quorum};
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::monitor::draft::REGIONS_MAX;
+use vigilmon_model::name::Region;
+use vigilmon_model::plural::counted;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::quorum::{InvalidQuorum, Quorum};
 
 /// The maximum number of names in one sentence.
 const NAMES_MAX: usize = 5;

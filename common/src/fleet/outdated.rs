@@ -1,6 +1,6 @@
 //! Detects agents that should be upgraded. They keep running the checks that they support.
 
-use crate::monitor::{CAPABILITIES, ping};
+use vigilmon_model::monitor::{CAPABILITIES, ping};
 
 /// Why an agent is outdated, as a phrase that follows its name. `None` if it is up to date.
 ///

@@ -1,10 +1,11 @@
 //! The `agent_overload` system incident, which is open while agents report that their checks are late.
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use super::coverage::abbreviated;
 use super::system::Cause;
-use crate::id::ProjectId;
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 /// All agents share one incident, because a large outage overloads them together.
 pub const ABOUT: &str = "agents";

@@ -13,9 +13,10 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::{AgentId, MonitorId};
+use vigilmon_model::time::Time;
+
 use super::assignment::{Candidate, choose, eligible};
-use crate::id::{AgentId, MonitorId};
-use crate::time::Time;
 
 /// How long the other agents of a region are awaited after the first one has reconnected. This is
 /// twice the time that agents take to reconnect.
@@ -23,7 +24,7 @@ pub const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// How long a disconnected agent stays listed if its region has a connected one.
 pub const REMOVE_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// Agents that disconnect within one keepalive interval are assumed to do so for the same reason.
-const SAME_OUTAGE: Duration = crate::session::coordinator::PULSE;
+const SAME_OUTAGE: Duration = vigilmon_model::session::coordinator::PULSE;
 
 /// An agent of a region that has not been revoked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

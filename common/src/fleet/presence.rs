@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::name::Region;
-use crate::time::Time;
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
 
 /// How long a region can have no agent before an incident opens.
 pub const LOST_AFTER: Duration = Duration::from_secs(60);

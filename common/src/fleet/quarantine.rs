@@ -10,10 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Subject, SystemFacts};
-use crate::name::Region;
-use crate::outcome::{Reason, ReasonCode};
-use crate::time::Time;
 
 const CONNECTIVITY_KNOWN_AFTER: Duration = Duration::from_secs(60);
 

@@ -5,19 +5,20 @@
 //! agent's reading of the coordinator's timestamp gives an upper limit. Network delay and paused
 //! processes only widen this range, and a clock is skewed only if the whole range is out of tolerance.
 //!
-//! This module does not correct timestamps: see [`crate::session::clock`].
+//! This module does not correct timestamps: see [`vigilmon_model::session::clock`].
 
 use std::time::Duration;
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::plural::counted;
+use vigilmon_model::session::agent::PULSES_MISSED;
+use vigilmon_model::session::clock::TOLERATED;
+use vigilmon_model::session::coordinator::PULSE;
+use vigilmon_model::session::messages::Pulse;
+use vigilmon_model::time::Time;
+
 use super::system::Cause;
-use crate::id::ProjectId;
-use crate::outcome::ReasonCode;
-use crate::plural::counted;
-use crate::session::agent::PULSES_MISSED;
-use crate::session::clock::TOLERATED;
-use crate::session::coordinator::PULSE;
-use crate::session::messages::Pulse;
-use crate::time::Time;
 
 /// The subject of the `clock_off` incident. All agents share one incident, because a wrong clock on
 /// the coordinator affects all of them.
@@ -133,7 +134,7 @@ pub fn cause(mut skewed: Vec<(String, Skew)>) -> Option<Cause> {
     skewed.sort_by_key(|(_, skew)| std::cmp::Reverse(skew.ahead_millis.unsigned_abs()));
     let (name, worst) = skewed.first()?;
     let seconds = worst.ahead_millis.unsigned_abs().saturating_add(500) / 1000;
-    let amount = crate::duration::format(Duration::from_secs(seconds));
+    let amount = vigilmon_model::duration::format(Duration::from_secs(seconds));
     let direction = match worst.ahead_millis > 0 {
         true => "ahead of",
         false => "behind",
@@ -162,7 +163,7 @@ fn millis(span: Duration) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::session::messages::{ClockReport, Health};
+    use vigilmon_model::session::messages::{ClockReport, Health};
 
     const NOW: Time = Time::from_secs(1_000_000);
 

@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
-use crate::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use crate::storage::disk::{self, Capacity, Level, MinFree};
-use crate::time::Time;
 
 const CERTIFICATE_WARNING: Duration = Duration::from_hours(14 * 24);
 

@@ -1,14 +1,15 @@
 //! Opens and updates system incidents, which report problems with Vigilmon itself. They involve no
 //! votes, and each cause has at most one open incident.
 
-use crate::id::{Epoch, ProjectId};
-use crate::identity::system_incident_id;
+use vigilmon_model::id::{Epoch, ProjectId};
+use vigilmon_model::identity::system_incident_id;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::time::Time;
+
 use crate::incident::{
     AFFECTED_MAX, Incident, IncidentLog, Resolution, Scope, Subject, SystemFacts,
 };
-use crate::monitor::Severity;
-use crate::outcome::{Reason, ReasonCode};
-use crate::time::Time;
 
 /// The cause of a system incident.
 #[derive(Clone, Debug, Eq, PartialEq)]

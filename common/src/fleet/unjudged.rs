@@ -9,17 +9,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::id::{MonitorId, ProjectId};
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::plural::counted;
+use vigilmon_model::rdap;
+use vigilmon_model::session::assignment::{Reject, RejectWhy};
+use vigilmon_model::time::Time;
+
 use super::presence::WARM_UP;
 use super::system::Cause;
 use crate::decide::{RegionView, Status, View};
-use crate::id::{MonitorId, ProjectId};
 use crate::incident::Standing;
-use crate::name::Region;
-use crate::outcome::{Reason, ReasonCode};
-use crate::plural::counted;
-use crate::rdap;
-use crate::session::assignment::{Reject, RejectWhy};
-use crate::time::Time;
 
 pub mod outages;
 

@@ -7,8 +7,9 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::interface::Downtime;
-use crate::time::Time;
 
 /// How often the last time of availability is stored, for use after a restart.
 pub const MARK_EVERY: Duration = Duration::from_secs(5);

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_model::id::MonitorId;
+
 use super::BODIES_TOTAL_MAX;
-use crate::id::MonitorId;
 
 /// An index of all stored bodies by ping sequence number.
 #[derive(Clone, Debug)]

@@ -15,8 +15,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use crate::id::MonitorId;
-use crate::time::Time;
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::time::Time;
 
 /// The delay between finding an expired deadline and firing it, in which queued pings are read.
 pub const FIRES_AFTER: Duration = Duration::from_secs(1);

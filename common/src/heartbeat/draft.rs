@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::annotations::AnnotationsDraft;
+use vigilmon_model::dependency::check_parents;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::draft::{Known, common};
+use vigilmon_model::problem::Problems;
+
 use super::schedule::TIME_ZONE_DEFAULT;
 use super::{Cron, EVERY_MIN, HeartbeatSpec, InvalidSchedule, SPAN_MAX, Schedule, Spelling};
-use crate::annotations::AnnotationsDraft;
-use crate::dependency::check_parents;
-use crate::duration;
-use crate::monitor::draft::{Known, common};
-use crate::problem::Problems;
 
 /// An unvalidated heartbeat. Absent fields get their defaults.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::{PINGS_KEPT, Ping, Signal};
-use crate::time::Time;
 
 /// How long after the end of a run its delayed `start` ping is recognized.
 const LATE_START_MAX: Duration = Duration::from_secs(30);

@@ -1,10 +1,11 @@
 //! Lists a heartbeat's fields under their user-facing names, for diffs of edits.
 
+use vigilmon_model::difference::Field;
+use vigilmon_model::duration;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::{description_field, labels_field, notify_field, runbook_field};
+
 use super::{HeartbeatSpec, Schedule};
-use crate::difference::Field;
-use crate::duration;
-use crate::id::ChannelId;
-use crate::monitor::{description_field, labels_field, notify_field, runbook_field};
 
 /// The fields to compare. None is a secret. `channel` looks up a channel's name.
 #[must_use]
@@ -37,9 +38,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::difference::difference;
     use crate::heartbeat::HeartbeatDraft;
-    use crate::monitor::Known;
+    use vigilmon_model::difference::difference;
+    use vigilmon_model::monitor::Known;
 
     fn said(before: &HeartbeatDraft, after: &HeartbeatDraft) -> Vec<String> {
         let of = |draft: &HeartbeatDraft| {
@@ -47,7 +48,8 @@ mod tests {
             fields(&spec, &|id| id.to_string())
         };
         let changes = difference(&of(before), &of(after));
-        let line = |c: crate::difference::Change| format!("{} {} -> {}", c.field, c.from, c.to);
+        let line =
+            |c: vigilmon_model::difference::Change| format!("{} {} -> {}", c.field, c.from, c.to);
         changes.into_iter().map(line).collect()
     }
 

@@ -16,11 +16,12 @@
 
 use std::collections::HashMap;
 
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::time::Time;
+
 use super::early_ends::{EarlyEnds, is_late_start};
 use super::state::second;
 use super::{HeartbeatState, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX};
-use crate::id::MonitorId;
-use crate::time::Time;
 
 /// A batch of pings that are stored together, each with a payload `B`.
 #[derive(Debug)]

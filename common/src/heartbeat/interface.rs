@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::IncidentId;
+use vigilmon_model::time::Time;
+
 use super::{EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule, Signal};
-use crate::id::IncidentId;
 use crate::incident::{ActionKind, Incident, IncidentLog};
-use crate::time::Time;
 
 /// An event for a heartbeat's state machine.
 #[derive(Clone, Debug)]

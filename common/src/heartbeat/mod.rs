@@ -16,11 +16,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::annotations::Annotations;
-use crate::id::{ChannelId, MonitorId, ProjectId};
-use crate::monitor::Severity;
-use crate::name::Name;
-use crate::time::Time;
+use vigilmon_model::annotations::Annotations;
+use vigilmon_model::id::{ChannelId, MonitorId, ProjectId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Name;
+use vigilmon_model::time::Time;
 
 mod availability;
 mod bodies;
@@ -43,7 +43,6 @@ mod token;
 #[cfg(test)]
 mod tests;
 
-pub use crate::text::is_pasted;
 pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
@@ -65,6 +64,7 @@ pub use state::HeartbeatState;
 pub use token::{
     GENERATED_TOKEN_LEN, check_ping_token, is_ping_token, ping_token_problem, ping_token_taken,
 };
+pub use vigilmon_model::text::is_pasted;
 
 /// The minimum ping interval.
 pub const EVERY_MIN: Duration = Duration::from_secs(1);
@@ -269,10 +269,10 @@ impl std::fmt::Display for HeartbeatStatus {
 }
 
 impl std::str::FromStr for HeartbeatStatus {
-    type Err = crate::problem::InvalidWord;
+    type Err = vigilmon_model::problem::InvalidWord;
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL.into_iter().find(|status| status.as_str() == text);
-        found.ok_or_else(|| crate::problem::InvalidWord {
+        found.ok_or_else(|| vigilmon_model::problem::InvalidWord {
             value: text.to_owned(),
             allowed: "new, up, late, down or paused",
         })

@@ -4,9 +4,9 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-use crate::id::MonitorId;
-use crate::text::Lookalike;
-use crate::time::Time;
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::text::Lookalike;
+use vigilmon_model::time::Time;
 
 /// Longest run id, in characters of `A-Za-z0-9._-`.
 pub const RID_MAX: usize = 64;

@@ -25,10 +25,10 @@ use std::fmt;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use url::form_urlencoded;
+use vigilmon_model::text::is_pasted;
+use vigilmon_model::{form_data, scalar};
 
 use super::{BODY_KEPT_MAX, Signal, is_rid};
-use crate::text::is_pasted;
-use crate::{form_data, scalar};
 
 /// The values of `status` and `state`. `running` is omitted as ambiguous: it means healthy for a
 /// service, but started for a job.

@@ -2,9 +2,8 @@
 //! heartbeat has is refused.
 
 use percent_encoding::{CONTROLS, utf8_percent_encode};
-
-use crate::name::{Class, Name, composed};
-use crate::problem::Problem;
+use vigilmon_model::name::{Class, Name, composed};
+use vigilmon_model::problem::Problem;
 
 /// A name in lower case and composed, every run of characters that are no letters, digits or marks
 /// as one `-`, none at the ends. Two names may have the same slug.

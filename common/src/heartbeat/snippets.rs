@@ -8,10 +8,10 @@
 use std::time::Duration;
 
 use icu_normalizer::DecomposingNormalizerBorrowed;
+use vigilmon_model::identity::h;
+use vigilmon_model::name::Class;
 
 use super::{HeartbeatSpec, Schedule};
-use crate::identity::h;
-use crate::name::Class;
 use times::Times;
 
 mod times;

@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::problem::Problem;
+use vigilmon_model::problem::Problem;
 
 /// The length of generated ping tokens: 131 bits in letters and digits.
 pub const GENERATED_TOKEN_LEN: usize = 22;

@@ -4,11 +4,12 @@
 //! The comparison is calculated from the votes that are stored with the incident, so it outlives
 //! the raw results. [`crate::decide`] chooses which votes are stored.
 
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::{Phase, address_text};
+
 use super::snapshot::{self, Cause, Sample, Step, Votes};
 use super::{Incident, Subject};
-use crate::name::Region;
-use crate::time::Time;
-use crate::trace::{Phase, address_text};
 
 mod conclusion;
 #[cfg(test)]
@@ -335,7 +336,9 @@ fn varies_by_region(own: &[&Value], baseline: &[&Value]) -> bool {
 }
 
 fn rejected_certificate(cause: Cause) -> bool {
-    use crate::outcome::ReasonCode::{TlsExpired, TlsNotYetValid, TlsUntrusted, TlsWrongHost};
+    use vigilmon_model::outcome::ReasonCode::{
+        TlsExpired, TlsNotYetValid, TlsUntrusted, TlsWrongHost,
+    };
     matches!(
         cause,
         Cause::Failed {

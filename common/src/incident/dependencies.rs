@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::id::{ChannelId, MonitorId};
-use crate::time::Time;
+use vigilmon_model::id::{ChannelId, MonitorId};
+use vigilmon_model::time::Time;
 
 /// How dependencies affect the notifications of an incident. Usually empty for a monitor without any.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

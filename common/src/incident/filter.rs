@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::name::has_labels;
+use vigilmon_model::time::Time;
+
 use super::{Incident, IncidentStatus, Subject};
-use crate::id::MonitorId;
-use crate::name::has_labels;
-use crate::time::Time;
 
 /// The conditions that an incident must meet. The default matches every incident.
 #[derive(Clone, Debug, Default)]
@@ -63,10 +64,10 @@ impl IncidentFilter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{IncidentId, ProjectId};
     use crate::incident::{MonitorFacts, Resolution, Scope};
-    use crate::monitor::Severity;
-    use crate::outcome::{Reason, ReasonCode};
+    use vigilmon_model::id::{IncidentId, ProjectId};
+    use vigilmon_model::monitor::Severity;
+    use vigilmon_model::outcome::{Reason, ReasonCode};
 
     const MONITOR: MonitorId = MonitorId::from_bytes([1; 16]);
 

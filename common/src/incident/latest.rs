@@ -3,9 +3,10 @@
 //! Transitions and their evidence are a permanent record. The failure and the monitor can both
 //! change without a transition, and later notifications must describe them as they are.
 
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::Reason;
+
 use super::{Evidence, Incident, MonitorFacts, Snapshot, Subject};
-use crate::monitor::Severity;
-use crate::outcome::Reason;
 
 /// What was observed after the incident opened.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

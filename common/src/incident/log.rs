@@ -6,8 +6,9 @@
 
 use std::borrow::BorrowMut;
 
+use vigilmon_model::time::Time;
+
 use super::{Author, Evidence, Incident, IncidentStatus, Resolution, TransitionKind};
-use crate::time::Time;
 
 /// See the module.
 pub type IncidentLog = IncidentLogOf<Incident>;

@@ -18,14 +18,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::annotations::Annotations;
+use vigilmon_model::annotations::Annotations;
+use vigilmon_model::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{OutcomeKind, Reason};
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::CheckTrace;
+
 use crate::heartbeat::HeartbeatFacts;
-use crate::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
-use crate::monitor::Severity;
-use crate::name::Region;
-use crate::outcome::{OutcomeKind, Reason};
-use crate::time::Time;
-use crate::trace::CheckTrace;
 
 pub mod comparison;
 mod dependencies;
@@ -115,11 +116,11 @@ macro_rules! words {
             }
         }
         impl std::str::FromStr for $name {
-            type Err = crate::problem::InvalidWord;
+            type Err = vigilmon_model::problem::InvalidWord;
             fn from_str(text: &str) -> Result<Self, Self::Err> {
                 match text {
                     $($text => Ok(Self::$variant),)*
-                    _ => Err(crate::problem::InvalidWord {
+                    _ => Err(vigilmon_model::problem::InvalidWord {
                         value: text.to_owned(),
                         allowed: concat!($($text, " ",)*),
                     }),

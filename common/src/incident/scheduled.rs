@@ -3,9 +3,10 @@
 //! The incident's owner cannot read the outbox. [`crate::notify::reroute`] uses this record to add
 //! only the notifications that are missing after a configuration change.
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use super::Dependencies;
-use crate::id::ChannelId;
-use crate::time::Time;
 
 /// The notifications that were scheduled since the incident's scope was last set.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -1,10 +1,11 @@
 //! The votes at one moment of an incident, reduced to one comparable check per region.
 
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::{CheckTrace, Phase};
+
 use super::{AgentEvidence, Incident, RegionEvidence, Scope, Standing, Transition};
-use crate::name::Region;
-use crate::outcome::{OutcomeKind, Reason, ReasonCode};
-use crate::time::Time;
-use crate::trace::{CheckTrace, Phase};
 
 /// The votes of all regions at one moment between two transitions.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// Above this limit, the two closest spans are merged, preserving their total duration.
 const SPANS_MAX: usize = 256;

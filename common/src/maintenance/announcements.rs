@@ -1,9 +1,10 @@
 //! The maintenance windows that the subscribers of a status page are notified of.
 
+use vigilmon_model::time::Time;
+
 use super::{MaintenanceLog, Target};
 use crate::silence::Schedule;
 use crate::status_page::mailing::Announcement;
-use crate::time::Time;
 
 impl MaintenanceLog {
     /// The windows that have not ended and apply to one of the entries, however far ahead they are.

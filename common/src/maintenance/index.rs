@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use vigilmon_model::name::{Name, has_labels};
+use vigilmon_model::time::Time;
+
 use super::{Identity, Revision};
-use crate::name::{Name, has_labels};
-use crate::time::Time;
 use crate::uptime::{Span, Spans};
 
 /// Spans by the labels that a monitor must have.

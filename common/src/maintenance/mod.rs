@@ -10,9 +10,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::id::{MonitorId, SilenceId};
+use vigilmon_model::id::{MonitorId, SilenceId};
+use vigilmon_model::time::Time;
+
 use crate::silence::Silence;
-use crate::time::Time;
 use crate::uptime::report::RETENTION;
 use crate::uptime::{Span, Spans};
 

@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::id::SilenceId;
+use vigilmon_model::time::Time;
+
 use super::{MaintenanceLog, Revision, Target};
-use crate::id::SilenceId;
 use crate::silence::Window;
-use crate::time::Time;
 
 /// How long before its start a status page lists a window.
 pub const LISTED_AHEAD: Duration = Duration::from_hours(7 * 24);

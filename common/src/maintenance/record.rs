@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_model::id::{MonitorId, ProjectId, SilenceId};
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::{Name, has_labels};
+use vigilmon_model::time::Time;
+
 use crate::heartbeat::Heartbeat;
-use crate::id::{MonitorId, ProjectId, SilenceId};
-use crate::monitor::Monitor;
-use crate::name::{Name, has_labels};
 use crate::silence::{Schedule, Silence, Window};
-use crate::time::Time;
 use crate::uptime::Span;
 
 /// A change to the log. Commit it, then pass it to [`super::MaintenanceLog::apply`].

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Name;
+
 use super::*;
-use crate::id::ProjectId;
-use crate::monitor::Severity;
-use crate::name::Name;
 use crate::silence::tests::made;
 use crate::uptime::DAY;
 
@@ -138,7 +139,7 @@ fn only_a_maintenance_window_without_channels_and_severities_is_logged() {
     let (mut plain, mut severity, mut channel) = (all.clone(), all.clone(), all);
     plain.maintenance = None;
     severity.severity = vec![Severity::Warning];
-    channel.channels = vec![crate::id::ChannelId::from_bytes([1; 16])];
+    channel.channels = vec![vigilmon_model::id::ChannelId::from_bytes([1; 16])];
     for silence in [plain, severity, channel] {
         assert_eq!(changes(&silence), []);
     }

@@ -7,10 +7,10 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
+use vigilmon_model::id::{ChannelId, IncidentId, ProjectId};
+use vigilmon_model::public_url::without_project;
 
 use super::body::Body;
-use crate::id::{ChannelId, IncidentId, ProjectId};
-use crate::public_url::without_project;
 
 /// Domain separation from other uses of the key.
 const PURPOSE: &[u8] = b"acknowledge\0";

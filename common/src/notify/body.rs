@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize, Serializer};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::Reason;
+use vigilmon_model::time::Time;
 
 use crate::incident::{
     Evidence, Incident, MonitorFacts, Standing, Subject, Transition, TransitionKind,
 };
-use crate::monitor::Severity;
-use crate::outcome::Reason;
-use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
 mod heartbeat;

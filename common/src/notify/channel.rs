@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::id::{ChannelId, ProjectId, RouteId};
+use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Name;
+use vigilmon_model::plural::counted;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Scope, Subject};
-use crate::monitor::Severity;
-use crate::name::Name;
 use crate::notify::SERVICES;
 use crate::notify::body::Body;
 use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
 use crate::notify::zone::Zone;
-use crate::plural::counted;
-use crate::problem::Problems;
-use crate::time::Time;
 
 /// The maximum number of incidents that a warning lists by name.
 const LISTED_MAX: usize = 5;

@@ -33,9 +33,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use crate::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
-use crate::time::Time;
 use crate::warning;
 
 mod answer;
@@ -55,7 +56,6 @@ pub mod smtp;
 mod step;
 mod waiting;
 
-pub use crate::time::retry_after;
 pub use answer::{Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff};
 pub use effects::{Change, Effects, Input, Report};
 use queue::{Destination, Queues};
@@ -64,6 +64,7 @@ pub use rate_limit::RateLimit;
 use rate_limit::Throttle;
 use settled::Settled;
 use step::Context;
+pub use vigilmon_model::time::retry_after;
 use waiting::Waiting;
 
 /// How long an entry is retried.

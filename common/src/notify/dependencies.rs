@@ -14,13 +14,14 @@
 use std::fmt;
 use std::time::Duration;
 
+use vigilmon_model::id::{ChannelId, MonitorId};
+use vigilmon_model::time::Time;
+
 use crate::decide::Constants;
-use crate::id::{ChannelId, MonitorId};
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
 use crate::notify::matching::{Case, silences};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
-use crate::time::Time;
 
 #[doc(hidden)]
 pub mod coverage;

@@ -1,8 +1,9 @@
 //! Parses the recipient lists of email channels. The coordinator builds and sends the emails.
 
+use vigilmon_model::text::is_pasted;
+
 use super::channel::{Channel, ChannelKind};
 use crate::account::Email;
-use crate::text::is_pasted;
 
 /// Extracts addresses from lists separated by `,` or `;`. Accepts display names (`Ana
 /// <ana@example.com>`) and `mailto:` links. Invalid addresses are passed through, to be rejected

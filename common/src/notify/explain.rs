@@ -7,10 +7,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use vigilmon_model::id::{ChannelId, RouteId};
+use vigilmon_model::monitor::{Monitor, Severity};
+
 use crate::heartbeat::Heartbeat;
-use crate::id::{ChannelId, RouteId};
 use crate::incident::{Incident, Scope};
-use crate::monitor::{Monitor, Severity};
 use crate::notify::channel::{Route, event};
 use crate::notify::matching::{About, Case, Mismatch, Picker, asks_for, joined, mismatches, picks};
 use crate::notify::routing::Routing;

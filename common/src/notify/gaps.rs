@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::name::Name;
+
 use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
-use crate::monitor::Monitor;
-use crate::name::Name;
 use crate::notify::channel::event;
 use crate::notify::matching::{Case, picks};
 use crate::notify::routing::Routing;

@@ -13,15 +13,16 @@
 use std::fmt;
 use std::time::Duration;
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 pub use crate::decide::Checks;
-use crate::id::ChannelId;
 use crate::incident::{Dependencies, Incident, IncidentStatus};
 use crate::notify::dependencies::{self, Holder, Kind};
 use crate::notify::matching::{Case, Silenced, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row};
 use crate::notify::silenced::postpone;
-use crate::time::Time;
 
 /// A held entry is evaluated as soon as its reason changes. This interval is only a safeguard.
 const REEVALUATE_AFTER: Duration = Duration::from_mins(10);

@@ -14,14 +14,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::{Name, is_same};
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
-use crate::monitor::Severity;
-use crate::name::{Name, is_same};
 use crate::notify::channel::{Route, event};
 use crate::notify::routing::Routing;
 use crate::silence::Silence;
-use crate::time::Time;
 
 /// The attributes that routes and silences match, for a real or hypothetical incident or warning.
 #[derive(Clone, Copy, Debug)]

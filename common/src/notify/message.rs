@@ -8,16 +8,16 @@ use std::fmt;
 use std::time::Duration;
 
 use url::Url;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::monitor::display_target;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::plural::counted;
+use vigilmon_model::time::Time;
 
-use crate::duration;
-use crate::monitor::Severity;
-use crate::monitor::display_target;
-use crate::name::Region;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
 use crate::notify::zone::Zone;
-use crate::outcome::ReasonCode;
-use crate::plural::counted;
-use crate::time::Time;
 
 mod digest;
 mod heartbeat;

@@ -5,15 +5,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::id::RouteId;
-use crate::monitor::MonitorSpec;
+use vigilmon_model::id::RouteId;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
 use crate::notify::channel::{Route, event};
 use crate::notify::hold::Reason;
 use crate::notify::matching::{Case, asks_for, mismatches, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::Row;
 use crate::notify::silenced::postpone;
-use crate::time::Time;
 
 /// How long an entry waits if all monitors are passing, but not yet long enough to resolve the
 /// incident.

@@ -22,9 +22,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use vigilmon_model::id::{ChannelId, Epoch};
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::time::Time;
+
 use crate::fleet::unjudged::outages;
-use crate::id::{ChannelId, Epoch};
-use crate::identity::notification_key;
 use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
@@ -34,7 +36,6 @@ use crate::notify::matching::{Case, Picker, asks_for, extended_events, joined, p
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::{matching, reminders, reroute, silenced, steps};
-use crate::time::Time;
 
 mod outage;
 

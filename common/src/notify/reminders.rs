@@ -6,9 +6,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::time::Time;
+
 use crate::fleet::unjudged::outages;
-use crate::id::ChannelId;
-use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Subject};
 use crate::notify::body::Body;
 use crate::notify::dependencies::Kind;
@@ -18,7 +20,6 @@ use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::steps::withdraw;
-use crate::time::Time;
 
 /// The event type of a reminder.
 pub const EVENT: &str = "incident.reminder";

@@ -16,12 +16,14 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
 use crate::decide::MonitorState;
 use crate::heartbeat::HeartbeatState;
-use crate::id::ChannelId;
-use crate::identity::notification_key;
 use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, ScheduledRow, Subject};
-use crate::monitor::MonitorSpec;
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
@@ -30,7 +32,6 @@ use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::{hold, plan, reminders, steps};
-use crate::time::Time;
 
 const OPENED: &str = "incident.opened";
 /// A waiting entry is replaced only by one that is due at least this much earlier.

@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::id::{ChannelId, ProjectId, RouteId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::{Name, composed_values};
+use vigilmon_model::problem::{InvalidWord, Problems};
+use vigilmon_model::time::Time;
+
 use super::channel::{Route, Step, event};
 use super::{reminders, steps};
-use crate::duration;
-use crate::id::{ChannelId, ProjectId, RouteId};
 use crate::incident::Scope;
-use crate::monitor::Severity;
-use crate::name::{Name, composed_values};
-use crate::problem::{InvalidWord, Problems};
-use crate::time::Time;
 
 /// An unvalidated route.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

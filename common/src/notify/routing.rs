@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::{ChannelId, Epoch, RouteId};
+use vigilmon_model::id::{ChannelId, Epoch, RouteId};
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
+
 use crate::incident::{Incident, Subject};
-use crate::name::Region;
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, Route};
-use crate::outcome::ReasonCode;
 use crate::silence::Silence;
 
 /// A snapshot of a project's notification configuration.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::ChannelId;
-use crate::identity::digest_key;
-pub use crate::identity::{Purpose, RowSubject};
-use crate::name::Region;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::digest_key;
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+
 use crate::notify::dependencies::HELD_BY;
-use crate::time::Time;
+pub use vigilmon_model::identity::{Purpose, RowSubject};
 
 /// An outbox entry: one notification about one transition for one channel.
 #[derive(Clone, Debug, Eq, PartialEq)]

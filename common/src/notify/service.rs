@@ -12,12 +12,12 @@ use std::fmt;
 use std::time::Duration;
 
 use url::Url;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::text::is_pasted;
 
 use super::body::Body;
 use super::delivery::{Answer, RateLimit};
 use super::message::Message;
-use crate::problem::Problems;
-use crate::text::is_pasted;
 
 pub mod apprise;
 pub mod discord;

@@ -14,7 +14,9 @@
 
 use std::time::Duration;
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
@@ -23,7 +25,6 @@ use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState};
 use crate::notify::{hold, plan, reminders, reroute, steps};
-use crate::time::Time;
 
 /// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
 /// the owner's decision from an unchanged entry.

@@ -19,9 +19,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::duration;
-use crate::id::ChannelId;
-use crate::identity::notification_key;
+use vigilmon_model::duration;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
+
 use crate::incident::{
     Incident, IncidentStatus, NotifiedChannel, Subject, Transition, TransitionKind,
 };
@@ -35,8 +38,6 @@ use crate::notify::matching::{
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 use crate::notify::silenced::{postpone, release};
-use crate::problem::Problems;
-use crate::time::Time;
 
 /// The maximum number of steps per route.
 pub const STEPS_MAX: usize = 10;

@@ -9,12 +9,12 @@ use minijinja::value::Serde;
 use minijinja::{Environment, ErrorKind, UndefinedBehavior};
 use serde::de::IgnoredAny;
 use serde_json::json;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::problem::Problems;
 
 use super::ack;
 use super::body::Body;
 use super::message::Message;
-use crate::id::ChannelId;
-use crate::problem::Problems;
 
 mod escape;
 mod names;

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::*;
+use vigilmon_model::id::{ChannelId, IncidentId, MonitorId, RouteId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::{Name, Region};
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::time::Time;
 
 use crate::heartbeat::{HeartbeatFacts, HeartbeatStatus, Schedule};
-use crate::id::{ChannelId, IncidentId, MonitorId, RouteId};
 use crate::incident::{
     Author, Evidence, Incident, IncidentStatus, MonitorFacts, RegionEvidence, Resolution, Scope,
     Standing, Subject, SystemFacts, TransitionKind,
 };
-use crate::monitor::Severity;
-use crate::name::{Name, Region};
 use crate::notify::channel::{Channel, ChannelKind, Route, Step};
 use crate::notify::message::{Fact, Marker, Message};
 use crate::notify::routing::Routing;
 use crate::notify::service::Service;
-use crate::outcome::{Reason, ReasonCode};
-use crate::time::Time;
 
 pub(super) const START: Time = Time::from_millis(1_772_359_323_004);
 
@@ -87,7 +87,7 @@ pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
         routes: routes.into_iter().map(|r| (r.id, r)).collect(),
         region_names: BTreeMap::new(),
         public_url: "http://127.0.0.1:8440".to_owned(),
-        epoch: crate::id::Epoch::default(),
+        epoch: vigilmon_model::id::Epoch::default(),
     }
 }
 

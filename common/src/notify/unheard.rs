@@ -14,11 +14,12 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use vigilmon_model::id::{ChannelId, MonitorId};
+use vigilmon_model::monitor::{Monitor, Severity};
+use vigilmon_model::name::{Name, composed};
+
 use crate::heartbeat::Heartbeat;
-use crate::id::{ChannelId, MonitorId};
 use crate::incident::Scope;
-use crate::monitor::{Monitor, Severity};
-use crate::name::{Name, composed};
 use crate::notify::channel::event;
 use crate::notify::matching::{About, Case, asks_for, picks};
 use crate::notify::routing::Routing;

@@ -11,11 +11,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use vigilmon_model::id::{ChannelId, MonitorId};
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
 use crate::decide::MonitorState;
-use crate::id::{ChannelId, MonitorId};
-use crate::identity::notification_key;
 use crate::incident::Scope;
-use crate::monitor::MonitorSpec;
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::hold::Reason;
@@ -23,7 +25,6 @@ use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowSubject};
 use crate::notify::silenced::{postpone, release, withdraw};
-use crate::time::Time;
 use crate::warning::{Warning, WarningAbout};
 
 /// Creates the outbox entries for a warning. `notify` is the monitor's own list, and `ids`
@@ -192,12 +193,12 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::id::{Epoch, WarningId};
     use crate::incident::{MonitorFacts, Subject};
-    use crate::monitor::Severity;
     use crate::notify::channel::{Route, event};
     use crate::notify::testkit::{START, channel_id, incident, route, routing};
-    use crate::outcome::{Reason, ReasonCode};
+    use vigilmon_model::id::{Epoch, WarningId};
+    use vigilmon_model::monitor::Severity;
+    use vigilmon_model::outcome::{Reason, ReasonCode};
 
     const SLOW: WarningAbout = WarningAbout::Degraded {
         threshold: Duration::from_millis(800),

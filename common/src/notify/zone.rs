@@ -7,9 +7,8 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use regex::{Captures, Regex};
-
-use crate::problem::Problems;
-use crate::time::Time;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
 
 /// A time as stored reasons and summaries write it, or two times that share one `UTC`.
 static UTC_TIMES: LazyLock<Regex> = LazyLock::new(|| {

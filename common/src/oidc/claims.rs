@@ -2,10 +2,10 @@
 //! section 3.1.3.7), and those of a userinfo response.
 
 use serde_json::Value;
+use vigilmon_model::time::Time;
 
 use super::Issuer;
 use crate::account::{Email, Identity};
-use crate::time::Time;
 
 /// Seconds by which the provider's clock may differ from the coordinator's.
 const CLOCK_SKEW: f64 = 60.0;

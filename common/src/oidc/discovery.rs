@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 use url::Url;
+use vigilmon_model::redact;
 
 use super::{Issuer, is_secure};
-use crate::redact;
 
 /// The endpoints of a provider. Each uses HTTPS or is on loopback.
 #[derive(Clone, Debug, Eq, PartialEq)]

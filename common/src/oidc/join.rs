@@ -1,7 +1,8 @@
 //! The `--oidc-join` rules, which give new users from a domain a role in a project.
 
+use vigilmon_model::problem::Problems;
+
 use crate::account::{Email, MemberRole};
-use crate::problem::Problems;
 use crate::project::ProjectName;
 
 /// `DOMAIN=PROJECT:ROLE`.

@@ -1,4 +1,6 @@
 use serde_json::{Value, json};
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
 
 use super::claims::{Expected, InvalidClaims, Profile};
 use super::decision::{Decision, Purpose, Rejection, decide};
@@ -6,8 +8,6 @@ use super::discovery::{ClientAuth, Discovery, InvalidDiscovery};
 use super::join::JoinRules;
 use super::*;
 use crate::account::{Account, Email, Identity};
-use crate::problem::Problems;
-use crate::time::Time;
 
 const NOW: i64 = 1_800_000_000;
 

@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::monitor::draft::INTERVAL_DEFAULT;
+use vigilmon_model::monitor::{MonitorDraft, MonitorSpec};
+use vigilmon_model::plural::counted;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
+
 use super::{Limits, Project};
-use crate::duration;
-use crate::monitor::draft::INTERVAL_DEFAULT;
-use crate::monitor::{MonitorDraft, MonitorSpec};
-use crate::plural::counted;
-use crate::problem::Problems;
-use crate::time::Time;
 
 const DAY: Duration = Duration::from_hours(24);
 const RAISE_LIMIT: &str = "ask an operator for a plan with a higher limit";

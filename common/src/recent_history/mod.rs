@@ -10,8 +10,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::name::Region;
-use crate::time::Time;
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+
 use crate::uptime::Span;
 
 #[cfg(test)]

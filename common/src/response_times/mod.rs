@@ -9,11 +9,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::id::AgentId;
-use crate::name::Region;
-use crate::outcome::OutcomeKind;
-use crate::result::{Phases, Run};
-use crate::time::Time;
+use vigilmon_model::id::AgentId;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::OutcomeKind;
+use vigilmon_model::result::{Phases, Run};
+use vigilmon_model::time::Time;
 
 mod sketch;
 mod span;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// The period of a stored summary.
 pub const HOUR: Duration = Duration::from_hours(1);

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::{AddressKey, address_key};
-use crate::time::Time;
 
 /// The number of emails per hour for all addresses together.
 pub const MAILS_PER_HOUR: usize = 100;

@@ -7,8 +7,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::{AddressKey, address_key};
-use crate::time::Time;
 
 /// The number of failures after which an address is throttled.
 pub const FAILURES_MAX: u32 = 10;

@@ -2,7 +2,7 @@
 //!
 //! The caller computes the HMAC, so this module never sees the secret.
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// The length of a time step.
 pub const STEP_SECONDS: u64 = 30;

@@ -1,10 +1,11 @@
 //! The silences that are active now, described for `doctor` and the dashboard.
 
+use vigilmon_model::name::Name;
+use vigilmon_model::time::Time;
+
 use super::Silence;
 use crate::fleet::coverage::abbreviated;
-use crate::name::Name;
 use crate::notify::routing::Routing;
-use crate::time::Time;
 
 /// The active silences with the end of their current window, the latest end first.
 #[must_use]

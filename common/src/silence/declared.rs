@@ -8,14 +8,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{self, DateTime};
 use jiff::tz::TimeZone;
+use vigilmon_model::id::SilenceId;
+use vigilmon_model::name::Name;
+use vigilmon_model::problem::{Problem, Problems};
+use vigilmon_model::time::Time;
 
 use super::{End, Schedule, Silence, SilenceDraft, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
-use crate::id::SilenceId;
-use crate::name::Name;
 use crate::notify::route::RouteNames;
-use crate::problem::{Problem, Problems};
-use crate::time::Time;
 
 /// Starts the generated name of a silence that a file declares without a name.
 const GENERATED_PREFIX: &str = "auto-";

@@ -6,17 +6,17 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{self, Date, DateTime};
 use jiff::tz::TimeZone;
+use vigilmon_model::id::{ProjectId, SilenceId};
+use vigilmon_model::name::{Name, composed_values};
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
+use vigilmon_model::time_input::TimeInput;
 
 use super::schedule::possible_instants;
 use super::{End, Schedule, Silence, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
-use crate::id::{ProjectId, SilenceId};
-use crate::name::{Name, composed_values};
 use crate::notify::route::{self, RouteNames};
-use crate::problem::Problems;
 use crate::status_page::public_text;
-use crate::time::Time;
-use crate::time_input::TimeInput;
 
 /// The longest continuous silence, so that a forgotten one ends.
 const DURATION_MAX: Duration = Duration::from_hours(30 * 24);
@@ -343,7 +343,7 @@ impl SilenceDraft {
     ) -> Result<Schedule, Problems> {
         let mut problems = Problems::none();
         let (field, value) = match self.span {
-            Some(span) => ("for", crate::duration::format(span)),
+            Some(span) => ("for", vigilmon_model::duration::format(span)),
             None => ("until", self.until.clone()),
         };
         match schedule.and_then(|schedule| Some((longest_run(&schedule, now)?, schedule))) {

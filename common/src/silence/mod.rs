@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::id::{ChannelId, ProjectId, SilenceId};
-use crate::monitor::Severity;
-use crate::name::Name;
-use crate::time::Time;
+use vigilmon_model::id::{ChannelId, ProjectId, SilenceId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Name;
+use vigilmon_model::time::Time;
 
 mod active;
 mod declared;

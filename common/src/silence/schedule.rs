@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use jiff::civil::{self, DateTime};
 use jiff::tz::TimeZone;
+use vigilmon_model::duration;
+use vigilmon_model::time::Time;
 
-use crate::duration;
 use crate::heartbeat::Cron;
-use crate::time::Time;
 
 /// Larger than any DST shift.
 const CLOCK_CHANGE_MAX: Duration = Duration::from_hours(3);

@@ -1,7 +1,8 @@
 //! Silence schedules and their validation, including DST changes.
 
+use vigilmon_model::duration;
+
 use super::*;
-use crate::duration;
 use crate::notify::route::RouteNames;
 
 const NOW: &str = "2027-01-15T23:00:00Z";

@@ -3,15 +3,16 @@
 //! A backfilled result is no vote. On reconnecting, however, the agent restores its vote from a summary
 //! of its latest results, which can date an incident back to the time when it was disconnected.
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::Meaning;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::Outcome;
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+use vigilmon_model::vote::SummaryEntry;
+
 use super::RecordedResult;
 use crate::decide::{AgentStatus, Input};
-use crate::id::AgentId;
-use crate::monitor::Meaning;
-use crate::name::Region;
-use crate::outcome::Outcome;
-use crate::result::CheckResult;
-use crate::time::Time;
-use crate::vote::SummaryEntry;
 
 /// An agent that checks the monitor, or did so.
 #[derive(Debug)]

@@ -17,15 +17,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::{Meaning, Monitor, MonitorSpec};
+use vigilmon_model::name::Region;
+use vigilmon_model::result::CheckResult;
+use vigilmon_model::time::Time;
+
 use crate::decide::{AgentStatus, Constants, Input};
 use crate::fleet::assignment::REPLICAS;
-use crate::id::AgentId;
 use crate::incident::{Incident, IncidentFilter};
-use crate::monitor::{Meaning, Monitor, MonitorSpec};
-use crate::name::Region;
 use crate::notify::routing::Routing;
-use crate::result::CheckResult;
-use crate::time::Time;
 use crate::uptime::Span;
 
 mod agent;

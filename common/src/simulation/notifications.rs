@@ -3,14 +3,15 @@
 //! The real planner selects the channels from today's routes. Everything that depends on what people
 //! did or on other monitors is left out: silences, dependencies, escalation steps and reminders.
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Scope};
-use crate::monitor::MonitorSpec;
 use crate::notify::matching::{About, Case, picks};
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
 use crate::notify::row::Purpose;
-use crate::time::Time;
 
 /// The channels that a monitor's incidents can reach.
 #[derive(Debug)]

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_model::id::Epoch;
+use vigilmon_model::monitor::{Monitor, MonitorSpec};
+use vigilmon_model::name::Region;
+use vigilmon_model::quorum::{Policy, Quorum};
+use vigilmon_model::time::Time;
+
 use super::notifications::{Recipients, was_global};
 use super::report::{PolicyOutcome, SimulatedIncident};
 use super::timeline::Settings;
 use crate::decide::{Constants, Durable, Effect, Input, MonitorState};
-use crate::id::Epoch;
 use crate::incident::{Incident, IncidentFilter, NotifiedChannel};
-use crate::monitor::{Monitor, MonitorSpec};
-use crate::name::Region;
-use crate::quorum::{Policy, Quorum};
-use crate::time::Time;
 
 /// The replay under one policy.
 #[derive(Debug)]

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-use crate::duration;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::plural::counted;
+use vigilmon_model::quorum::Policy;
+use vigilmon_model::time::Time;
+
 use crate::incident::Scope;
-use crate::monitor::MonitorSpec;
-use crate::plural::counted;
-use crate::quorum::Policy;
-use crate::time::Time;
 use crate::uptime::Span;
 
 /// The maximum number of incidents that are listed for one policy. Totals include all incidents.

@@ -1,13 +1,14 @@
 use std::num::NonZeroU8;
 
+use vigilmon_model::id::{IncidentId, MonitorId, ProjectId};
+use vigilmon_model::monitor::draft::HttpDraft;
+use vigilmon_model::monitor::{Known, MonitorDraft, Severity};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::quorum::Policy;
+use vigilmon_model::result::{Phases, Run};
+
 use super::*;
-use crate::id::{IncidentId, MonitorId, ProjectId};
 use crate::incident::{Resolution, Scope, Subject, SystemFacts};
-use crate::monitor::draft::HttpDraft;
-use crate::monitor::{Known, MonitorDraft, Severity};
-use crate::outcome::{Outcome, Reason, ReasonCode};
-use crate::quorum::Policy;
-use crate::result::{Phases, Run};
 
 const REGIONS: [&str; 3] = ["ap", "eu", "us"];
 const DAY: u64 = 86_400;

@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::id::AgentId;
+use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::Monitor;
+use vigilmon_model::monitor::draft::REGIONS_MAX;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Subject};
-use crate::monitor::Monitor;
-use crate::monitor::draft::REGIONS_MAX;
-use crate::name::Region;
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 /// A period in which an agent was assigned to check the monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use url::Url;
+use vigilmon_model::duration;
+use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
+use vigilmon_model::name::{Name, composed};
+use vigilmon_model::problem::{Problem, Problems};
+use vigilmon_model::public_url::{BasePath, is_served};
+use vigilmon_model::server_names;
+use vigilmon_model::time::Time;
 
 use super::{
     Accent, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug, StatusPage,
 };
-use crate::duration;
-use crate::id::{MonitorId, ProjectId, StatusPageId};
-use crate::name::{Name, composed};
-use crate::problem::{Problem, Problems};
-use crate::public_url::{BasePath, is_served};
-use crate::server_names;
-use crate::time::Time;
 
 /// The maximum number of entries on a page.
 pub const ENTRIES_MAX: usize = 200;

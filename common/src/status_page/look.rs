@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-
-use crate::problem::InvalidWord;
+use vigilmon_model::problem::InvalidWord;
 
 /// Largest logo, in bytes.
 pub const LOGO_MAX: usize = 100_000;

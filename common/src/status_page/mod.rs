@@ -10,9 +10,8 @@
 use std::time::Duration;
 
 use url::Url;
-
-use crate::id::{MonitorId, ProjectId, StatusPageId};
-use crate::time::Time;
+use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
+use vigilmon_model::time::Time;
 
 mod draft;
 mod image;

@@ -5,7 +5,8 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::problem::Problems;
+use vigilmon_model::problem::Problems;
+
 use crate::sign_in::password::{LENGTH_MAX, Password};
 
 /// The number of readers whose credentials are remembered, across all pages.

@@ -3,8 +3,8 @@
 //! Consecutive posts up to a `resolved` one form a notice. While a notice is open, the page is
 //! never shown as operational.
 
-use crate::name::composed;
-use crate::time::Time;
+use vigilmon_model::name::composed;
+use vigilmon_model::time::Time;
 
 /// The number of posts kept per page. Older ones are deleted.
 pub const POSTS_MAX: usize = 100;

@@ -1,6 +1,7 @@
 //! The public status of an entry and of a whole page.
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
+
 use crate::uptime::{Span, Spans};
 
 /// The status of an entry or a page. A greater value is worse.

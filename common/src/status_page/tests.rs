@@ -1,9 +1,9 @@
 //! Validation, overall status and posts of status pages.
 
 use PublicStatus::{Degraded, Down, Partial, Unknown, Up};
+use vigilmon_model::name::Name;
 
 use super::*;
-use crate::name::Name;
 
 fn known(reference: &str) -> Option<(MonitorId, Name)> {
     let names = ["api", "shop", "nightly import"];

@@ -121,7 +121,10 @@ fn compare(
     let (low, amount) = if is_below(bytes, min_bytes) {
         (bytes, format!("{} MB", bytes.free / MEGABYTE))
     } else if is_below(inodes, min_inodes) {
-        (inodes, crate::plural::counted(inodes.free, "inode"))
+        (
+            inodes,
+            vigilmon_model::plural::counted(inodes.free, "inode"),
+        )
     } else if is_near(bytes, min_bytes) || is_near(inodes, min_inodes) {
         return Level::Marginal;
     } else {

@@ -1,11 +1,12 @@
 //! The incident for commits that were lost because a lagging PostgreSQL replica was promoted.
 
+use vigilmon_model::id::{IncidentId, ProjectId};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use super::{Snapshot, timestamp};
 use crate::fleet::system::Cause;
-use crate::id::{IncidentId, ProjectId};
 use crate::incident::{Author, Incident, Resolution, Subject, TransitionKind};
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 use crate::uptime::{MARK_EVERY, Mark, Marked};
 
 /// Returns the time up to which the database is known to be complete. `term_start` is the start of

@@ -5,18 +5,19 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use vigilmon_model::id::{Epoch, IncidentId, MonitorId, ProjectId};
+use vigilmon_model::identity::system_incident_id;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::plural::counted;
+use vigilmon_model::time::Time;
+
 use super::{Snapshot, timestamp};
 use crate::fleet::system::{self, Cause, cause_key};
-use crate::id::{Epoch, IncidentId, MonitorId, ProjectId};
-use crate::identity::system_incident_id;
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
-use crate::name::Region;
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
 use crate::notify::row::{Row, RowState};
-use crate::outcome::{Outcome, ReasonCode};
-use crate::plural::counted;
-use crate::time::Time;
 
 const ABOUT: &str = "store";
 
@@ -198,7 +199,7 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::Reason;
+    use vigilmon_model::outcome::Reason;
 
     #[test]
     fn the_report_lists_failures_within_the_period_widest_first() {

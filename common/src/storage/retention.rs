@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::duration;
+use vigilmon_model::duration;
 
 /// Deletion cannot be undone, and `6m` could be meant as six months.
 const PERIOD_MIN: Duration = Duration::from_hours(24);

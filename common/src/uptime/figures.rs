@@ -3,9 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use vigilmon_model::id::IncidentId;
+use vigilmon_model::time::Time;
+
 use super::{Span, Spans};
-use crate::id::IncidentId;
-use crate::time::Time;
 
 /// The uptime statistics of one period.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -5,10 +5,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use vigilmon_model::id::{IncidentId, MonitorId};
+use vigilmon_model::time::Time;
+
 use super::{IN_MEMORY, MARK_EVERY, Mark, Marked, RUNNING_MAX, Span, Spans, UptimeAt, outages};
-use crate::id::{IncidentId, MonitorId};
 use crate::incident::{Incident, Subject};
-use crate::time::Time;
 
 /// When the engine ran, and when each monitor was down or could not be evaluated.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -19,8 +19,8 @@
 
 use std::time::Duration;
 
-use crate::id::{IncidentId, MonitorId};
-use crate::time::Time;
+use vigilmon_model::id::{IncidentId, MonitorId};
+use vigilmon_model::time::Time;
 
 mod figures;
 mod log;

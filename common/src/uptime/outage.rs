@@ -1,9 +1,10 @@
 //! Derives outage periods from an incident's transitions.
 
+use vigilmon_model::time::Time;
+
 use super::{Mark, Marked};
 use crate::decide::Constants;
 use crate::incident::{Incident, Scope, Subject, TransitionKind};
-use crate::time::Time;
 
 /// The periods in which an incident was global, excluding temporary recoveries. An ongoing period
 /// has no end. System incidents have no outages.

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::Duration;
 
+use vigilmon_model::id::{IncidentId, MonitorId};
+use vigilmon_model::time::Time;
+
 use super::{
     DAY, Daily, Judged, Mark, Outage, OutagePeriod, Span, Spans, Timeline, Uptime, UptimeLog,
 };
-use crate::id::{IncidentId, MonitorId};
-use crate::time::Time;
 
 /// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
 /// time of its creation, the gap does not count as observed, which would report 100% uptime.

@@ -8,9 +8,9 @@ use std::time::Duration;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
+use vigilmon_model::time::Time;
 
 use super::{Percent, Span, Uptime};
-use crate::time::Time;
 
 /// How long uptime history is kept. A whole year can still be reported after it has ended.
 pub const RETENTION: Duration = Duration::from_hours(400 * 24);

@@ -8,7 +8,8 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
+
 use crate::uptime::{Mark, Marked};
 
 /// A clock change or a downtime longer than this is a jump.

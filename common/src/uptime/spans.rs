@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// The half-open interval `from..to`.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use proptest::prelude::*;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::{Reason, ReasonCode};
 
 use super::*;
 use crate::incident::{
     ActionKind, Incident, IncidentLog, MonitorFacts, Resolution, Scope, Subject, SystemFacts,
     TransitionKind,
 };
-use crate::monitor::Severity;
-use crate::outcome::{Reason, ReasonCode};
 
 mod windows;
 

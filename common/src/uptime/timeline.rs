@@ -1,7 +1,8 @@
 //! When a monitor was up, down or unobserved in a window of time.
 
+use vigilmon_model::id::IncidentId;
+
 use super::{Span, Spans};
-use crate::id::IncidentId;
 
 /// The worst state observed in a span.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -42,9 +43,9 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::MonitorId;
-    use crate::time::Time;
     use crate::uptime::{Judged, Mark, Marked, UptimeLog};
+    use vigilmon_model::id::MonitorId;
+    use vigilmon_model::time::Time;
 
     #[test]
     fn a_span_has_the_worst_state_that_was_observed_in_it() {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
+use vigilmon_api::outbound;
 use vigilmon_common::proxy::{Bypass, ProxySettings};
+use vigilmon_engine::engine::Handle;
+use vigilmon_engine::smtp::Authorities;
 
-use crate::engine::Handle;
 use crate::options::Alive;
-use crate::outbound;
-use crate::smtp::Authorities;
 
 /// The timeout of the self-check, and of the request.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,9 +6,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use vigilmon_common::fleet::stages::{self, Reported};
 use vigilmon_common::time::Time;
-
-use crate::engine::Handle;
-use crate::tls::Certificate;
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::tls::Certificate;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -17,15 +17,15 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::storage::outage::{self, Outage};
 use vigilmon_common::storage::{Snapshot, lost_commits};
 use vigilmon_common::time::Time;
+use vigilmon_engine::demo::inbox::Inbox;
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::Stores;
+use vigilmon_store::keys::Keys;
+use vigilmon_store::postgres::{Cluster, Lease};
 
 use super::process::Process;
 use super::term::senders;
-use crate::demo::inbox::Inbox;
-use crate::engine::Handle;
 use crate::forward::{Link, Peers};
-use crate::keys::Keys;
-use crate::store::Stores;
-use crate::store::postgres::{Cluster, Lease};
 
 /// How long the other coordinators leave a free lease to the former leader.
 const HEAD_START: Duration = Duration::from_secs(5);

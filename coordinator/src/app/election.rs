@@ -20,6 +20,13 @@ use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Ste
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
+use vigilmon_store::DataDir;
+use vigilmon_store::keys;
+use vigilmon_store::keys::Keys;
+use vigilmon_store::postgres;
+use vigilmon_store::postgres::{
+    Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Session, Status,
+};
 
 use super::database_outage::{FormerTerm, OutageTracker};
 use super::process::Process;
@@ -27,11 +34,6 @@ use super::term::{STEP_TIMEOUT, Term};
 use crate::context;
 use crate::forward::{Link, Peers, Role};
 use crate::grpc::Coordinators;
-use crate::keys::{self, Keys};
-use crate::store::DataDir;
-use crate::store::postgres::{
-    self, Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Session, Status,
-};
 
 /// How often a standby reads the lease, and probes the leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

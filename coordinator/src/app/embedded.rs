@@ -8,19 +8,20 @@ use async_trait::async_trait;
 use vigilmon_common::cluster::{Identity, Listed, Member};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
+use vigilmon_engine::demo::inbox::Inbox;
+use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
+use vigilmon_store as store;
+use vigilmon_store::keys::Keys;
+use vigilmon_store::{DataDir, OpenError, Opened, StoreError};
 
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
 use super::process::Process;
 use super::term::{Term, senders};
 use crate::context;
-use crate::demo::inbox::Inbox;
-use crate::engine::Handle;
 use crate::grpc::Coordinators;
-use crate::keys::Keys;
-use crate::store::{self, DataDir, OpenError, Opened, StoreError};
 
 const MARKER_UNUSABLE: &str = "cannot access the outage-marker file in the data directory";
 /// How long the notification of a store failure may delay the exit.

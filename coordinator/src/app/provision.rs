@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use vigilmon_common::problem::Problems;
-
-use crate::engine::Handle;
-use crate::provision::{self, Registration, TokenFile};
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::provision;
+use vigilmon_store::provision::{Registration, TokenFile};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 

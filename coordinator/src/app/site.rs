@@ -9,23 +9,23 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use url::Url;
+use vigilmon_api::api::access::ack::AckAccess;
+use vigilmon_api::api::access::health::HealthAccess;
+use vigilmon_api::api::access::session::SessionAccess;
+use vigilmon_api::api::{Api, Gateway, Surroundings, ping};
+use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::id::StatusPageId;
+use vigilmon_engine::channels::Checker;
+use vigilmon_engine::demo::DemoSite;
+use vigilmon_engine::demo::inbox::Inbox;
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::secret::{OpenError, SecretKey};
+use vigilmon_store::token;
+use vigilmon_web::demo_page::DemoPage;
+use vigilmon_web::hosts::Hosts;
 
-use crate::api::access::ack::AckAccess;
-use crate::api::access::demo::DemoAccess;
-use crate::api::access::health::HealthAccess;
-use crate::api::access::session::SessionAccess;
-use crate::api::{Api, Gateway, Surroundings, ping};
-use crate::channels::Checker;
-use crate::demo::DemoSite;
-use crate::demo::inbox::Inbox;
-use crate::engine::Handle;
-use crate::http::demo_page::DemoPage;
-use crate::http::{Hosts, PublicPages, Readiness};
-use crate::secret::{OpenError, SecretKey};
-use crate::token;
-use crate::web_sessions::WebSessions;
+use crate::http::{PublicPages, Readiness};
 
 /// Input of [`crate::http::router`] and [`crate::http::metrics_router`].
 #[derive(Clone)]

@@ -21,9 +21,10 @@ use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderValue, StatusCode, Uri, Version};
 use subtle::ConstantTimeEq;
 use vigilmon_common::cluster::Identity;
+use vigilmon_store::secret::SecretKey;
+use vigilmon_web::hosts::{KnownHost, request_host};
 
-use crate::http::{KnownHost, PingBodySize, request_host};
-use crate::secret::SecretKey;
+use crate::http::PingBodySize;
 
 const FORWARDED: &str = "vigilmon-forwarded";
 /// The response header that identifies a probed coordinator.

@@ -25,10 +25,10 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
+use vigilmon_store::keys::Keys;
+use vigilmon_store::tls::CA_FILE;
 
 use super::envelope::{self, Kind, Proof};
-use crate::keys::Keys;
-use crate::tls::CA_FILE;
 
 /// Timeout for connecting and for a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -18,17 +18,17 @@ use http::header::RETRY_AFTER;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 use tower::ServiceExt;
+use vigilmon_api::rest;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::time::Time;
+use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::clock::by_timers;
+use vigilmon_web::forwarded_host::forwarded_hosts;
+use vigilmon_web::hosts::{Hosts, KnownHost, request_host};
+use vigilmon_web::response::{CloseWhenBusy, alive};
 
-use crate::http::{
-    Admission, BufferedPing, Client, CloseWhenBusy, Handler, Hosts, KnownHost, Routes, alive,
-    forwarded_hosts, readiness_page, request_host,
-};
-use crate::metrics::HttpMetrics;
-use crate::rest;
+use crate::http::{Admission, BufferedPing, Client, Handler, Routes, readiness_page};
 
 mod envelope;
 mod health;
@@ -181,9 +181,10 @@ impl Dispatcher {
                 .oneshot(request)
                 .await
                 .into_response(),
-            (_, "/metrics") => {
-                crate::metrics::metrics_page(request.headers(), self.0.counters.render_standby())
-            }
+            (_, "/metrics") => vigilmon_engine::metrics::metrics_page(
+                request.headers(),
+                self.0.counters.render_standby(),
+            ),
             (_, path) => self
                 .health(path)
                 .unwrap_or_else(|| StatusCode::NOT_FOUND.into_response()),

@@ -6,9 +6,9 @@ use axum::body::{Body, to_bytes};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
+use vigilmon_store::secret::SecretKey;
 
 use super::*;
-use crate::secret::SecretKey;
 
 const NOW: Time = Time::from_secs(0);
 

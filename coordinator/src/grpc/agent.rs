@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
+use vigilmon_api::api::access::agent::{AgentAccess, AgentTokenRecord};
 use vigilmon_common::id::{AgentId, SessionId, TokenId};
 use vigilmon_common::session::admission::{Fences, Refusal};
 use vigilmon_common::session::coordinator::Judge;
@@ -25,7 +26,6 @@ use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::error;
-use crate::api::access::agent::{AgentAccess, AgentTokenRecord};
 
 mod backfill;
 mod stream;

@@ -6,9 +6,8 @@ use std::collections::HashMap;
 
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, LocalizedMessage, StatusExt};
+use vigilmon_api::api::{ApiError, Object};
 use vigilmon_common::problem::Problems;
-
-use crate::api::{ApiError, Object};
 
 /// Maximum number of field violations in one status.
 const FIELDS_MAX: usize = 16;
@@ -20,7 +19,7 @@ const MESSAGE_MAX: usize = 1000;
 const DOMAIN: &str = "vigilmon";
 
 pub(super) fn status(error: impl Into<ApiError>) -> Status {
-    error.into().into()
+    to_status(error.into())
 }
 
 pub(super) fn unauthenticated(text: &'static str) -> Status {
@@ -31,39 +30,35 @@ pub(super) fn denied(message: String, hint: &'static str) -> Status {
     status(ApiError::Denied { message, hint })
 }
 
-impl From<ApiError> for Status {
-    fn from(error: ApiError) -> Self {
-        let (code, details) = match &error {
-            ApiError::Invalid(problems) => bad_request(problems),
-            ApiError::NotFound {
-                object, reference, ..
-            } => (Code::NotFound, resource(*object, reference)),
-            ApiError::Exists { object, name } => (Code::AlreadyExists, resource(*object, name)),
-            ApiError::Conflict { object, reference } => {
-                (Code::Aborted, resource(*object, reference))
-            }
-            ApiError::Rejected { hint, .. } => {
-                (Code::FailedPrecondition, info("REFUSED", &[("hint", hint)]))
-            }
-            ApiError::Denied { hint, .. } => {
-                (Code::PermissionDenied, info("DENIED", &[("hint", hint)]))
-            }
-            ApiError::CursorOutOfRange { oldest, .. } => {
-                let hint =
-                    format!("resume from cursor {oldest}; earlier events are no longer available");
-                (
-                    Code::OutOfRange,
-                    info("CURSOR", &[("oldest", oldest), ("hint", &hint)]),
-                )
-            }
-            ApiError::Unauthenticated(text) => return Self::unauthenticated(*text),
-            ApiError::Unimplemented(text) => return Self::unimplemented(*text),
-            ApiError::Exhausted(text) => return Self::resource_exhausted(text),
-            ApiError::Unavailable(text) => return Self::unavailable(truncate(text, MESSAGE_MAX)),
-            ApiError::Internal(text) => return Self::internal(truncate(text, MESSAGE_MAX)),
-        };
-        Self::with_error_details(code, truncate(&error.to_string(), MESSAGE_MAX), details)
-    }
+fn to_status(error: ApiError) -> Status {
+    let (code, details) = match &error {
+        ApiError::Invalid(problems) => bad_request(problems),
+        ApiError::NotFound {
+            object, reference, ..
+        } => (Code::NotFound, resource(*object, reference)),
+        ApiError::Exists { object, name } => (Code::AlreadyExists, resource(*object, name)),
+        ApiError::Conflict { object, reference } => (Code::Aborted, resource(*object, reference)),
+        ApiError::Rejected { hint, .. } => {
+            (Code::FailedPrecondition, info("REFUSED", &[("hint", hint)]))
+        }
+        ApiError::Denied { hint, .. } => {
+            (Code::PermissionDenied, info("DENIED", &[("hint", hint)]))
+        }
+        ApiError::CursorOutOfRange { oldest, .. } => {
+            let hint =
+                format!("resume from cursor {oldest}; earlier events are no longer available");
+            (
+                Code::OutOfRange,
+                info("CURSOR", &[("oldest", oldest), ("hint", &hint)]),
+            )
+        }
+        ApiError::Unauthenticated(text) => return Status::unauthenticated(*text),
+        ApiError::Unimplemented(text) => return Status::unimplemented(*text),
+        ApiError::Exhausted(text) => return Status::resource_exhausted(text),
+        ApiError::Unavailable(text) => return Status::unavailable(truncate(text, MESSAGE_MAX)),
+        ApiError::Internal(text) => return Status::internal(truncate(text, MESSAGE_MAX)),
+    };
+    Status::with_error_details(code, truncate(&error.to_string(), MESSAGE_MAX), details)
 }
 
 /// The code is `FAILED_PRECONDITION` if every problem is a reference to a missing object.

@@ -9,9 +9,10 @@ use futures_util::{StreamExt, TryStreamExt};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::Grpc;
 use tonic::{Response, Status};
+use vigilmon_api::api::{Method, Reply, Viewer};
 use vigilmon_proto::limits::RESPONSE_MAX;
 
-use crate::api::{Method, Reply, Viewer};
+use super::error::status;
 
 /// The response header with the cursor at which a stream starts.
 const CURSOR_HEADER: &str = "vigilmon-cursor";
@@ -22,11 +23,18 @@ pub(super) async fn serve(
     request: axum::extract::Request,
 ) -> http::Response<tonic::body::Body> {
     if let Err(denied) = method.authorize(&viewer) {
-        return Status::from(denied).into_http();
+        return status(denied).into_http();
     }
     let service = tower::service_fn(move |request: tonic::Request<Bytes>| {
         let viewer = viewer.clone();
-        async move { Ok(response(method.call(viewer, request.into_inner()).await?)) }
+        async move {
+            Ok(response(
+                method
+                    .call(viewer, request.into_inner())
+                    .await
+                    .map_err(status)?,
+            ))
+        }
     });
     Grpc::new(BytesCodec)
         .max_decoding_message_size(method.request_max())
@@ -39,7 +47,7 @@ fn response(reply: Reply) -> Response<BoxStream<'static, Result<Bytes, Status>>>
     match reply {
         Reply::Message(message) => Response::new(stream::iter([Ok(message)]).boxed()),
         Reply::Stream(stream) => {
-            let mut response = Response::new(stream.messages.map_err(Status::from).boxed());
+            let mut response = Response::new(stream.messages.map_err(status).boxed());
             if let Some(Ok(cursor)) = stream.cursor.map(|cursor| cursor.parse()) {
                 response.metadata_mut().insert(CURSOR_HEADER, cursor);
             }

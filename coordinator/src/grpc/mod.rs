@@ -22,10 +22,10 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tower::ServiceExt;
+use vigilmon_api::api::{Gateway, Method};
 use vigilmon_proto::limits::AGENT_MESSAGE_MAX;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
 
-use crate::api::{Gateway, Method};
 use crate::listener::Usage;
 
 pub mod agent;
@@ -45,7 +45,7 @@ const STREAMS_MAX: u32 = 256;
 /// Maximum header size in bytes. It must fit any request that the HTTP server forwards.
 const HEADERS_MAX: u32 = 80 * 1024;
 
-pub use crate::api::{Api, Coordinators, Enrollment, Surroundings};
+pub use vigilmon_api::api::{Api, Coordinators, Enrollment, Surroundings};
 
 /// Serves agents and the public API until `stop`, then waits for in-flight calls.
 ///
@@ -139,7 +139,7 @@ async fn dispatch(
     if !OPEN.iter().any(|open| path.starts_with(open)) {
         let viewer = match gateway.authenticate(request.headers()) {
             Ok(viewer) => viewer,
-            Err(error) => return Ok(tonic::Status::from(error).into_http()),
+            Err(error) => return Ok(error::status(error).into_http()),
         };
         if let Some(method) = path.strip_prefix("/vigilmon.v1.").and_then(Method::find) {
             return Ok(methods::serve(method, viewer, request).await);

@@ -3,57 +3,46 @@
 //! Except for pings and health checks, the `Host` header must be an IP address or a known hostname.
 //! This prevents DNS rebinding, which needs a hostname that the attacker controls.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::HOST;
-use axum::http::{HeaderMap, HeaderName, StatusCode, Uri};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use url::Url;
+use vigilmon_api::api::Gateway;
+use vigilmon_api::api::access::health::HealthAccess;
+use vigilmon_api::api::access::oidc::OidcAccess;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_engine::metrics::metrics_page;
+use vigilmon_web::response::alive;
+use vigilmon_web::{demo_page, pages, status};
 
-use crate::api::Gateway;
-use crate::api::access::health::HealthAccess;
-use crate::api::access::oidc::OidcAccess;
 pub use crate::app::site::Site;
-use crate::metrics::metrics_page;
-use crate::token;
 
 /// The demo page.
 pub mod demo {
-    pub use super::demo_page::PAGES_MAX;
     pub use crate::app::site::Demo;
+    pub use vigilmon_web::demo_page::PAGES_MAX;
 }
-pub(crate) mod demo_page;
-mod forwarded_host;
-mod hosts;
-mod pages;
 mod ping;
 pub mod readiness;
-mod response;
 mod routes;
 mod serve;
-mod status;
 #[cfg(test)]
 mod testkit;
 
-pub(crate) use forwarded_host::forwarded_hosts;
-pub use hosts::{Hosts, Peer};
-pub(crate) use hosts::{KnownHost, host_of, request_host};
 pub use ping::Pings;
 pub(crate) use ping::{BufferedPing, PingBodySize};
 pub use readiness::Readiness;
-pub(crate) use response::{CloseWhenBusy, UNBUFFERED, alive, entity_tag};
 pub(crate) use routes::{Client, Handler, Routes};
 pub(crate) use serve::Admission;
 pub use serve::{HttpServer, serve};
-pub use status::PublicPages;
+pub use vigilmon_web::hosts::{Hosts, Peer};
+pub use vigilmon_web::status::PublicPages;
 
 /// Timeout for page and health check requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -194,30 +183,4 @@ async fn metrics_text(State(health): State<Health>, headers: HeaderMap) -> Respo
 }
 
 #[cfg(test)]
-mod tests {
-    use vigilmon_common::public_url::is_served;
-
-    use super::*;
-
-    #[test]
-    fn every_route_is_found_below_the_path_of_a_public_url() {
-        let sources = [
-            include_str!("mod.rs"),
-            include_str!("demo_page.rs"),
-            include_str!("pages/account.rs"),
-            include_str!("pages/mod.rs"),
-            include_str!("pages/project_path.rs"),
-            include_str!("status/mod.rs"),
-        ];
-        let calls = sources
-            .iter()
-            .flat_map(|text| text.split(".route(").skip(1));
-        let paths = calls.filter_map(|call| call.trim_start().strip_prefix('"')?.split('"').next());
-        let paths = paths.chain(pages::routes::PROJECT_PAGES.iter().map(|page| page.path));
-        let paths: Vec<&str> = paths.filter(|path| path.starts_with('/')).collect();
-        assert!(paths.len() > 20, "{paths:?}");
-        for path in paths {
-            assert!(is_served(path), "add {path} to those in common::public_url");
-        }
-    }
-}
+mod tests;

@@ -24,17 +24,16 @@ use http::{Request, Response, StatusCode, Version};
 use http_body_util::Full;
 use hyper::body::Body;
 use tokio::time::timeout;
+use vigilmon_api::api::access::ping::{
+    CommandError, InFlightPing, IntakeStatus, PingAccess, PingRefusal, PingRequest, PingTarget,
+    SlugRefusal,
+};
 use vigilmon_common::heartbeat::{
     AGENT_MAX, Method, Report, Signal, Unclear, failure_message, is_slug, output_excerpt,
     stored_output,
 };
-
-use crate::api::access::ping::{
-    CommandError, InFlightPing, IntakeStatus, PingAccess, PingRefusal, PingRequest, PingTarget,
-    SlugRefusal,
-};
-use crate::metrics::HttpMetrics;
-use crate::secret::SecretKey;
+use vigilmon_engine::metrics::HttpMetrics;
+use vigilmon_store::secret::SecretKey;
 
 mod body;
 mod buffered;

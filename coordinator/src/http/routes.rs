@@ -12,10 +12,12 @@ use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
 use http::{StatusCode, Uri};
 use tower::ServiceExt;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_web::hosts::{Hosts, Peer};
+use vigilmon_web::response::CloseWhenBusy;
+use vigilmon_web::status;
 
-use super::CloseWhenBusy;
 use super::serve::Ping;
-use super::{Hosts, Peer, Pings, PublicPages, status};
+use super::{Pings, PublicPages};
 
 /// Handles the requests of an HTTP server.
 pub(crate) trait Handler: Send + Sync {

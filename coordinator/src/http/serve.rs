@@ -20,15 +20,15 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use vigilmon_api::api::access::ping::IntakeStatus;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::descriptors::ConnectionBudget;
+use vigilmon_web::response::CloseWhenBusy;
 
-use super::CloseWhenBusy;
 use super::ping::Pings;
 use super::routes::{Client, Handler, Routes};
-use crate::api::access::ping::IntakeStatus;
 use crate::listener::{ConnectionLimit, ConnectionSlots, Evictable, Listener, Usage};
-use crate::metrics::HttpMetrics;
 
 mod activity;
 mod admission;

@@ -9,15 +9,18 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, Ping};
 use vigilmon_common::id::{Epoch, MonitorId};
+use vigilmon_engine::engine;
+use vigilmon_engine::engine::{Actor, Handle, NoopNotifier};
+use vigilmon_engine::metrics::Metrics;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
+use vigilmon_store::memory;
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::token;
+use vigilmon_web::hosts::Hosts;
+use vigilmon_web::status;
 
-use crate::engine::{self, Actor, Handle, NoopNotifier};
 use crate::fast_clock::FastClock;
-use crate::http::{Hosts, HttpServer, Pings, PublicPages, Routes, serve, status};
-use crate::metrics::Metrics;
-use crate::secret::SecretKey;
-use crate::store::memory;
-use crate::token;
+use crate::http::{HttpServer, Pings, PublicPages, Routes, serve};
 
 /// Low, so that tests with many clients reach it.
 pub(in crate::http) const CONNECTION_LIMIT: usize = 16;

@@ -9,11 +9,11 @@ use anyhow::{anyhow, ensure};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::shell::shell_word;
 use vigilmon_runtime::{files, volume};
+use vigilmon_store::DataDir;
+use vigilmon_store::tls::CA_FILE;
+use vigilmon_store::{keys, provision};
 
 use super::{Destination, Entries};
-use crate::store::DataDir;
-use crate::tls::CA_FILE;
-use crate::{keys, provision};
 
 /// The directories for tokens and keys, which may be the same. Locked until this is dropped.
 pub(super) struct Directories {

@@ -9,12 +9,14 @@ use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_runtime::random;
+use vigilmon_store::provision;
+use vigilmon_store::provision::{ADMIN_FILE, TokenFile};
+use vigilmon_store::secret;
+use vigilmon_store::tls;
+use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
+use vigilmon_store::token::{AGENT_PREFIX, API_PREFIX};
 
 use super::Entries;
-use crate::provision::{self, ADMIN_FILE, TokenFile};
-use crate::secret;
-use crate::tls::{self, CA_FILE, CA_KEY_FILE};
-use crate::token::{AGENT_PREFIX, API_PREFIX};
 
 const RESTORE: &str = "restore it from your copy of the keys";
 

@@ -1,7 +1,7 @@
 use vigilmon_common::join_token::JoinToken;
+use vigilmon_store::provision::TokenFile;
 
 use super::*;
-use crate::provision::TokenFile;
 
 const ALL: [&str; 5] = ["secret.key", "ca.key", "ca.pem", "admin.token", "eu.token"];
 

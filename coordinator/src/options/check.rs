@@ -12,18 +12,18 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::redact::reject_token;
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url, scalar};
+use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
 use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy};
+use vigilmon_store::postgres::DatabaseUrl;
+use vigilmon_store::provision;
+use vigilmon_store::tls::Certificate;
 
 use super::{Alive, Flags, Logging, Options, StorageFlags, StorageOptions};
 use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
 use super::{oidc, parse};
-use crate::provision;
-use crate::smtp::{Authorities, Hello, Smtp};
-use crate::store::postgres::DatabaseUrl;
-use crate::tls::Certificate;
 
 /// The maximum number of shard owners, which is the number of shards.
 const OWNERS_MAX: usize = 64;
@@ -364,7 +364,7 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
                 ..
             } in found.as_slice()
             {
-                let is_url_problem = field == crate::smtp::URL_FIELD;
+                let is_url_problem = field == vigilmon_engine::smtp::URL_FIELD;
                 let place = if is_url_problem {
                     &url.place
                 } else {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use vigilmon_api::oidc::Oidc;
 use vigilmon_common::oidc::Issuer;
 use vigilmon_common::oidc::join::JoinRules;
 use vigilmon_common::problem::Problems;
@@ -10,8 +11,6 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::text;
 use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
-
-use crate::oidc::Oidc;
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct OidcFlags {

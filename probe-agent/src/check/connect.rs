@@ -13,10 +13,10 @@ use futures_util::stream::FuturesUnordered;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use url::{Host, Url};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::http::{ConnectTo, IpFamily};
-use vigilmon_common::monitor::{CustomResolver, HostPort, HttpSpec, Options};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::http::{ConnectTo, IpFamily};
+use vigilmon_model::monitor::{CustomResolver, HostPort, HttpSpec, Options};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
 use super::failure::{self, Failure, SystemRoutes};

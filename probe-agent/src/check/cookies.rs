@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use http::header::{HeaderMap, SET_COOKIE};
 use url::{Origin, Url};
-use vigilmon_common::time::Time;
+use vigilmon_model::time::Time;
 
 /// The maximum number and size (in bytes) of cookies, matching browsers' per-site limits.
 const COOKIES_MAX: usize = 50;

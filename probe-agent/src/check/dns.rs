@@ -16,11 +16,11 @@ use hickory_resolver::proto::op::{Edns, Header, Message, MessageType, Query, Res
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use vigilmon_common::monitor::DnsSpec;
-use vigilmon_common::monitor::dns::{
+use vigilmon_model::monitor::DnsSpec;
+use vigilmon_model::monitor::dns::{
     Answered, Data, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
 };
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_runtime::clock::{self, Stopwatch};
 use vigilmon_runtime::random;
 

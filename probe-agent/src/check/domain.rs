@@ -1,4 +1,4 @@
-//! Domain checks: RDAP requests through the agent's cache. [`vigilmon_common::rdap`] decides when a
+//! Domain checks: RDAP requests through the agent's cache. [`vigilmon_model::rdap`] decides when a
 //! request is due and evaluates the response.
 //!
 //! A result reports no unanswered addresses, because a lookup that fails is inconclusive anyway.
@@ -9,16 +9,16 @@ use std::time::Duration;
 use http::header::RETRY_AFTER;
 use tokio::time::{Instant, timeout_at};
 use url::Url;
-use vigilmon_common::certificate::Expiry;
-use vigilmon_common::monitor::{DomainSpec, HttpSpec};
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::rdap::{
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::{DomainSpec, HttpSpec};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::rdap::{
     BOOTSTRAP_URL, Bootstrap, Cached, Current, Entries, LookupError, Registration, Resource,
     Response,
 };
-use vigilmon_common::redact::SentSecrets;
-use vigilmon_common::result::Observation;
-use vigilmon_common::time::Time;
+use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::Observation;
+use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::{self, SystemClock};
 
 use super::Checker;

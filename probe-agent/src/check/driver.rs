@@ -9,8 +9,8 @@ mod stream;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use vigilmon_common::monitor::{HostPort, Options};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::{HostPort, Options};
+use vigilmon_model::outcome::ReasonCode;
 
 pub(super) use self::session::Session;
 pub(super) use self::stream::Stream;

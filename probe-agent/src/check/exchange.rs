@@ -22,7 +22,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
 use super::body::{self, Body, UnknownEncoding};

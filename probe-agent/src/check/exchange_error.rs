@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io;
 
 use h2::Reason;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::failure::{self, Failure};
 use super::http1::{HEADERS_MAX, Malformed};

@@ -7,8 +7,8 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::trace::address_text;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::trace::address_text;
 
 use super::tls;
 

@@ -15,9 +15,9 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
-use vigilmon_common::monitor::GrpcSpec;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::monitor::GrpcSpec;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::redact::SentSecrets;
 use vigilmon_runtime::clock;
 
 use super::driver::{Exchange, Session, Target};

@@ -7,12 +7,13 @@ use futures_util::future::BoxFuture;
 use http::{HeaderMap, StatusCode, Version, header};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use vigilmon_common::assertion::{self, Answer, Needed, Verdict};
-use vigilmon_common::monitor::oauth::OAuth;
-use vigilmon_common::monitor::{CheckProxy, HttpSpec, OwnCertificates};
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::redact::SentSecrets;
-use vigilmon_common::result::Observation;
+use vigilmon_model::assertion;
+use vigilmon_model::assertion::{Answer, Needed, Verdict};
+use vigilmon_model::monitor::oauth::OAuth;
+use vigilmon_model::monitor::{CheckProxy, HttpSpec, OwnCertificates};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
 use super::cookies::Cookies;
@@ -391,7 +392,7 @@ fn evaluation_panicked() -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use vigilmon_common::monitor::HttpDraft;
+    use vigilmon_model::monitor::HttpDraft;
 
     use super::*;
     use crate::check::tests::support;

@@ -2,8 +2,8 @@
 
 mod reply;
 
-use vigilmon_common::monitor::{MailProtocol, MailSpec, MailTls};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::{MailProtocol, MailSpec, MailTls};
+use vigilmon_model::outcome::ReasonCode;
 
 use self::reply::{Progress, Reply, Step};
 use super::driver::{Exchange, Session, Target};

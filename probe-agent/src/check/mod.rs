@@ -80,11 +80,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::ping::CAPABILITY;
-use vigilmon_common::monitor::{CAPABILITIES, Kind};
-use vigilmon_common::name::Region;
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::ping::CAPABILITY;
+use vigilmon_model::monitor::{CAPABILITIES, Kind};
+use vigilmon_model::name::Region;
+use vigilmon_model::schedule::CheckSpec;
 use vigilmon_runtime::clock::SystemClock;
 
 use self::domain::Rdap;

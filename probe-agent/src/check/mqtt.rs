@@ -3,10 +3,10 @@
 mod packet;
 
 use tokio::task::coop;
-use vigilmon_common::duration;
-use vigilmon_common::monitor::MqttSpec;
-use vigilmon_common::monitor::mqtt::Subscription;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::MqttSpec;
+use vigilmon_model::monitor::mqtt::Subscription;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::random;
 
 use self::packet::{Malformed, Packet};

@@ -8,11 +8,11 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use http::StatusCode;
 use tokio::time::Instant;
-use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::monitor::oauth::{AccessToken, ClientAuth, OAuth, TokenError};
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::redact::{Secret, SentSecrets};
-use vigilmon_common::result::Observation;
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::monitor::oauth::{AccessToken, ClientAuth, OAuth, TokenError};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::redact::{Secret, SentSecrets};
+use vigilmon_model::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::exchange::HttpResponse;

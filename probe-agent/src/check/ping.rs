@@ -17,12 +17,12 @@ use futures_util::stream::FuturesUnordered;
 use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence, SurgeError};
 use tokio::time::Instant;
 use tracing::{debug, info};
-use vigilmon_common::duration;
-use vigilmon_common::monitor::PingSpec;
-use vigilmon_common::monitor::ping;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::plural::counted;
-use vigilmon_common::result::Phases;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::PingSpec;
+use vigilmon_model::monitor::ping;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::plural::counted;
+use vigilmon_model::result::Phases;
 use vigilmon_runtime::{clock, random};
 
 use super::failure::{self, Failure, SystemRoutes};

@@ -1,8 +1,8 @@
 //! Recognizes the protocol of a server by its first bytes, and quotes them in a reason.
 
-use vigilmon_common::monitor::{Check, Escaped};
-use vigilmon_common::plural::counted;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::monitor::{Check, Escaped};
+use vigilmon_model::plural::counted;
+use vigilmon_model::redact::SentSecrets;
 
 /// The length of an HTTP/2 frame header, which is the longest signature.
 const SIGNATURE_LENGTH: usize = 9;

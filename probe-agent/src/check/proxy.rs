@@ -14,10 +14,10 @@ use tokio_socks::Error as SocksError;
 use tokio_socks::tcp::Socks5Stream;
 use tokio_util::io::InspectReader;
 use url::Url;
-use vigilmon_common::monitor::http::{IpFamily, literal_address};
-use vigilmon_common::monitor::{CheckProxy, ProxyProtocol};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::proxy::{TunnelFault, authority};
+use vigilmon_model::monitor::http::{IpFamily, literal_address};
+use vigilmon_model::monitor::{CheckProxy, ProxyProtocol};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::proxy::{TunnelFault, authority};
 use vigilmon_runtime::clock;
 use vigilmon_runtime::proxy::handshake;
 

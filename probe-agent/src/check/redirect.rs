@@ -8,10 +8,10 @@
 use std::fmt::Write;
 
 use url::Url;
-use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
-use vigilmon_common::plural::counted;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
+use vigilmon_model::plural::counted;
+use vigilmon_model::redact::SentSecrets;
 
 use super::failure::Failure;
 

@@ -2,8 +2,8 @@
 //!
 //! Every expected reply is a single line of RESP, so other reply types are not parsed.
 
-use vigilmon_common::monitor::RedisSpec;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::RedisSpec;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::driver::{Exchange, Session, Target};
 use super::failure::Failure;

@@ -15,12 +15,12 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use vigilmon_common::address::AddressClass;
-use vigilmon_common::monitor::HostPort;
-use vigilmon_common::monitor::http::IpFamily;
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::problem::Problems;
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::address::AddressClass;
+use vigilmon_model::monitor::HostPort;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::problem::Problems;
+use vigilmon_model::schedule::CheckSpec;
 use vigilmon_runtime::clock::{Stopwatch, by_timers};
 use vigilmon_runtime::settings::Given;
 

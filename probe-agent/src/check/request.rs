@@ -7,9 +7,9 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Uri, Version};
 use http_body_util::Full;
 use url::{Position, Url};
-use vigilmon_common::monitor::{CheckProxy, HttpSpec};
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::redact;
+use vigilmon_model::monitor::{CheckProxy, HttpSpec};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::redact;
 
 use super::body;
 use super::cookies::Cookies;

@@ -20,9 +20,9 @@ use std::time::Duration;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::{Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RecordType};
-use vigilmon_common::monitor::dns::Rcode;
-use vigilmon_common::monitor::http::IpFamily;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::dns::Rcode;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
 use self::search::Searched;

@@ -3,8 +3,8 @@
 mod mysql;
 mod postgres;
 
-use vigilmon_common::monitor::{SqlProtocol, SqlSpec, SslMode};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::{SqlProtocol, SqlSpec, SslMode};
+use vigilmon_model::outcome::ReasonCode;
 
 use super::driver::{Exchange, Session, Target};
 use super::failure::Failure;

@@ -1,7 +1,7 @@
 //! SSH checks: an exchange of identification strings (RFC 4253, section 4.2). No key exchange.
 
-use vigilmon_common::monitor::SshSpec;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::SshSpec;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::driver::{Exchange, Session, Target};
 use super::failure::Failure;

@@ -1,8 +1,9 @@
 //! Hints for an unexpected HTTP status, derived from the request and the response.
 
 use http::{HeaderMap, header};
-use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::redact::{self, SentSecrets};
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::redact;
+use vigilmon_model::redact::SentSecrets;
 
 use super::exchange::HttpResponse;
 use super::redirect::{self, Hop};

@@ -1,8 +1,8 @@
 //! TCP and TLS checks: a connection, optionally with text to send and text to expect.
 
-use vigilmon_common::duration;
-use vigilmon_common::monitor::{Escaped, TcpSpec, TlsSpec};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::{Escaped, TcpSpec, TlsSpec};
+use vigilmon_model::outcome::ReasonCode;
 
 use super::driver::{Exchange, READ_LIMIT, Session, Target};
 use super::failure::Failure;

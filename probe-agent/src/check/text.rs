@@ -10,9 +10,9 @@ use std::str;
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 use http::header::{CONTENT_TYPE, HeaderMap};
 use icu_normalizer::ComposingNormalizerBorrowed;
-use vigilmon_common::assertion::{JsonAssertion, Pattern};
-use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::assertion::{JsonAssertion, Pattern};
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::redact::SentSecrets;
 
 /// How far browsers look into a page for its charset, in bytes.
 const DECLARED_WITHIN: usize = 1024;

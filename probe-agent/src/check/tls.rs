@@ -25,9 +25,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tracing::warn;
-use vigilmon_common::certificate::Expiry;
-use vigilmon_common::monitor::OwnCertificates;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::OwnCertificates;
+use vigilmon_model::outcome::ReasonCode;
 
 pub(super) use self::certificate::{identify, not_after};
 pub(super) use self::client_auth::ClientAuth;

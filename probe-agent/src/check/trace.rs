@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
-use vigilmon_common::assertion::Verdict;
-use vigilmon_common::certificate::Expiry;
-use vigilmon_common::duration;
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::redact::SentSecrets;
-use vigilmon_common::result::{Observation, Phases};
-pub(super) use vigilmon_common::trace::Phase;
-use vigilmon_common::trace::{CheckTrace, ServerCertificate, address_text};
+use vigilmon_model::assertion::Verdict;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::duration;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::{Observation, Phases};
+pub(super) use vigilmon_model::trace::Phase;
+use vigilmon_model::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::failure::Failure;

@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
-use vigilmon_common::duration;
-use vigilmon_common::monitor::UdpSpec;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::trace::address_text;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::UdpSpec;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::trace::address_text;
 
 use super::driver::{Exchange, Session, Target};
 use super::failure::{self, Failure, SystemRoutes};

@@ -12,10 +12,10 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
-use vigilmon_common::duration;
-use vigilmon_common::monitor::{Escaped, HttpSpec, Options, WsSpec};
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::duration;
+use vigilmon_model::monitor::{Escaped, HttpSpec, Options, WsSpec};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::redact::SentSecrets;
 use vigilmon_runtime::{clock, random};
 
 use super::driver::{self, Exchange, Session, Stream, Target};

@@ -4,12 +4,12 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::join_token::{Credential, JoinToken};
-use vigilmon_common::name::{InvalidName, Name, Region};
-use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::reject_token;
-use vigilmon_common::schedule::Limits;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::join_token::{Credential, JoinToken};
+use vigilmon_model::name::{InvalidName, Name, Region};
+use vigilmon_model::problem::Problems;
+use vigilmon_model::redact::reject_token;
+use vigilmon_model::schedule::Limits;
 use vigilmon_runtime::capacity::{self, CHECKS_MAX};
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};

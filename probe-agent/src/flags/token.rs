@@ -3,10 +3,10 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use vigilmon_common::join_token::Credential;
-use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::contains_token;
-use vigilmon_common::text;
+use vigilmon_model::join_token::Credential;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::redact::contains_token;
+use vigilmon_model::text;
 use vigilmon_runtime::settings::Given;
 use vigilmon_runtime::{files, volume};
 

@@ -3,10 +3,10 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc;
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::name::{Name, Region};
-use vigilmon_common::redact::Secret;
-use vigilmon_common::schedule::Limits;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::name::{Name, Region};
+use vigilmon_model::redact::Secret;
+use vigilmon_model::schedule::Limits;
 use vigilmon_runtime::supervisor::Supervisor;
 
 use super::*;

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use tokio::task::{AbortHandle, Id, JoinError};
 use tracing::error;
-use vigilmon_common::id::AgentId;
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::result::{CheckResult, Run};
-use vigilmon_common::schedule::{self, DueRun, Effect, Now, Ticket};
-use vigilmon_common::session::agent;
-use vigilmon_common::session::messages::{Gap, GapReason};
-use vigilmon_common::time::Time;
+use vigilmon_model::id::AgentId;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::result::{CheckResult, Run};
+use vigilmon_model::schedule;
+use vigilmon_model::schedule::{DueRun, Effect, Now, Ticket};
+use vigilmon_model::session::agent;
+use vigilmon_model::session::messages::{Gap, GapReason};
+use vigilmon_model::time::Time;
 use vigilmon_runtime::clock;
 
 use super::Runner;

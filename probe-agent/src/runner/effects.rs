@@ -1,11 +1,13 @@
 //! Performs the effects of the session state machine.
 
 use tracing::{error, info, warn};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::schedule::{self, Ask, Assignment, Target};
-use vigilmon_common::session::agent::{self, Change, Effect, RunNow, What};
-use vigilmon_common::session::assignment::{Reject, RejectWhy};
-use vigilmon_common::session::messages::{AgentMessage, ClockReport, Health, Leave};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::schedule;
+use vigilmon_model::schedule::{Ask, Assignment, Target};
+use vigilmon_model::session::agent;
+use vigilmon_model::session::agent::{Change, Effect, RunNow, What};
+use vigilmon_model::session::assignment::{Reject, RejectWhy};
+use vigilmon_model::session::messages::{AgentMessage, ClockReport, Health, Leave};
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
-use vigilmon_common::name::Name;
-use vigilmon_common::redact::Secret;
+use vigilmon_model::name::Name;
+use vigilmon_model::redact::Secret;
 use vigilmon_runtime::random;
 
 /// Separates this key from other values derived from the token, such as the coordinator's digest.

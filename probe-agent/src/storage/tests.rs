@@ -3,13 +3,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use vigilmon_common::id::{AgentId, MonitorId};
-use vigilmon_common::identity::Place;
-use vigilmon_common::monitor::{HttpSpec, Kind, Meaning};
-use vigilmon_common::outcome::Outcome;
-use vigilmon_common::result::{CheckResult, Phases, Run};
-use vigilmon_common::schedule::{Assignment, CheckSpec};
-use vigilmon_common::session::agent::SavedAssignment;
+use vigilmon_model::id::{AgentId, MonitorId};
+use vigilmon_model::identity::Place;
+use vigilmon_model::monitor::{HttpSpec, Kind, Meaning};
+use vigilmon_model::outcome::Outcome;
+use vigilmon_model::result::{CheckResult, Phases, Run};
+use vigilmon_model::schedule::{Assignment, CheckSpec};
+use vigilmon_model::session::agent::SavedAssignment;
 
 use super::directory::{self, Directory, FILE_MAX};
 use super::format::{self, ASSIGNMENT, InvalidFile, Now, RESULTS};

@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
 use tokio::sync::mpsc::Sender;
 use tracing::{info, warn};
-use vigilmon_common::session::agent::{Checkpoint, RETRY_INTERVAL, Saved};
+use vigilmon_model::session::agent::{Checkpoint, RETRY_INTERVAL, Saved};
 
 use super::cipher::Cipher;
 use super::directory::{self, Directory};

@@ -3,21 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::probe::{Checked, Probe};
-use crate::{Agent, Coordinators, Options};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::identity::Place;
-use vigilmon_common::monitor::{HttpSpec, Kind, Meaning};
-use vigilmon_common::name::{Name, Region};
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::redact::Secret;
-use vigilmon_common::schedule::{Assignment, CheckSpec, Limits};
-use vigilmon_common::session::messages::{CheckNow, CoordinatorMessage, Leave, Sync, Target};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::identity::Place;
+use vigilmon_model::monitor::{HttpSpec, Kind, Meaning};
+use vigilmon_model::name::{Name, Region};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::redact::Secret;
+use vigilmon_model::schedule::{Assignment, CheckSpec, Limits};
+use vigilmon_model::session::messages::{CheckNow, CoordinatorMessage, Leave, Sync, Target};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_message::Message;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::supervisor::Supervisor;
+
+use crate::probe::{Checked, Probe};
+use crate::{Agent, Coordinators, Options};
 
 use super::fake::{Fake, PATIENCE, TOKEN};
 

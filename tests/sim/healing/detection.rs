@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use vigilmon_common::decide::detection_bound;
-use vigilmon_coordinator::store::Stores;
+use vigilmon_store::Stores;
 
 use super::Healing;
 use crate::coordinator::Coordinator;

@@ -11,7 +11,7 @@ use vigilmon_common::incident::{Incident, Resolution, Scope, Standing, Subject, 
 use vigilmon_common::notify::row::RowSubject;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::uptime::outages;
-use vigilmon_coordinator::store::Change;
+use vigilmon_store::Change;
 
 use super::{LAG, Record, required};
 use crate::coordinator::channel;

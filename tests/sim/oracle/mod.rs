@@ -22,7 +22,7 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::schedule::Assignment;
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::store::Change;
+use vigilmon_store::Change;
 
 use crate::graph::Graph;
 use crate::simulation::Sim;

@@ -1,7 +1,8 @@
 //! An open incident follows the current failure and edits of its monitor.
 
+use vigilmon_model::id::ChannelId;
+
 use super::*;
-use crate::id::ChannelId;
 use crate::incident::Subject;
 use crate::notify::body::Body;
 use crate::notify::routing::Routing;

@@ -1,7 +1,8 @@
 //! The examples of `docs/monitoring/quorum-and-incidents.md`.
 
+use vigilmon_model::duration::parse;
+
 use super::*;
-use crate::duration::parse;
 
 /// The rows of each block of this sort, without its heading, as words.
 fn examples(sort: &str) -> Vec<Vec<Vec<&'static str>>> {

@@ -177,14 +177,14 @@ fn a_comment_leaves_the_incident_as_it_was() {
 fn the_open_incident_keeps_its_notified_channels() {
     let mut world = is_down();
     let told = vec![NotifiedChannel {
-        channel: crate::id::ChannelId::from_bytes([3; 16]),
+        channel: vigilmon_model::id::ChannelId::from_bytes([3; 16]),
         events: Vec::new(),
         opened: true,
     }];
     let mut committed = world.state.incident().unwrap().clone();
     committed.told.clone_from(&told);
     let mut another = committed.clone();
-    another.id = crate::id::IncidentId::from_bytes([0; 16]);
+    another.id = vigilmon_model::id::IncidentId::from_bytes([0; 16]);
     world.state.complete(&another);
     assert!(
         world.state.incident().unwrap().told.is_empty(),
@@ -215,7 +215,7 @@ fn a_forced_resolution_mutes_even_without_votes() {
 
 #[test]
 fn a_manual_check_triggers_checks_only_where_it_disagrees() {
-    use crate::outcome::OutcomeKind::{Degraded, Down, Inconclusive, Up};
+    use vigilmon_model::outcome::OutcomeKind::{Degraded, Down, Inconclusive, Up};
     let mut world = World::global();
     let cases = [
         (0, Down, None),

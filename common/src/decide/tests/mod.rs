@@ -4,17 +4,18 @@
 use std::num::NonZeroU8;
 use std::time::Duration;
 
+use vigilmon_model::certificate::{Expiry, Validity};
+use vigilmon_model::monitor::{Kind, MonitorSpec, Severity};
+use vigilmon_model::name::Name;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::quorum::Policy;
+use vigilmon_model::result::{Phases, Run};
+use vigilmon_model::vote::SummaryEntry;
+
 use super::*;
-use crate::certificate::{Expiry, Validity};
 use crate::incident::{
     ActionKind, IncidentStatus, NotifiedChannel, Resolution, Scope, TransitionKind,
 };
-use crate::monitor::{Kind, MonitorSpec, Severity};
-use crate::name::Name;
-use crate::outcome::{Reason, ReasonCode};
-use crate::quorum::Policy;
-use crate::result::{Phases, Run};
-use crate::vote::SummaryEntry;
 
 mod clock;
 mod confirmation;
@@ -92,27 +93,15 @@ fn inconclusive() -> Outcome {
 
 /// Three regions, every 30 s, timeout 5 s, the defaults otherwise.
 fn monitor(regions: usize) -> Monitor {
-    let one = NonZeroU8::MIN;
+    let mut spec = MonitorSpec::new(
+        Name::parse("api").unwrap(),
+        kind("https://api.example.com/health"),
+        (0..regions).map(region).collect(),
+    );
+    spec.timeout = secs(5);
     Monitor {
         id: MonitorId::from_bytes([7; 16]),
-        spec: MonitorSpec {
-            name: Name::parse("api").unwrap(),
-            kind: kind("https://api.example.com/health"),
-            invert: false,
-            interval: secs(30),
-            timeout: secs(5),
-            regions: (0..regions).map(region).collect(),
-            quorum: Policy::Majority,
-            failures: one,
-            successes: one,
-            regional_after: secs(300),
-            down_after: Duration::ZERO,
-            severity: Severity::Critical,
-            labels: std::collections::BTreeMap::new(),
-            notify: Vec::new(),
-            depends_on: Vec::new(),
-            annotations: Default::default(),
-        },
+        spec,
         paused: false,
         created_at: Time::from_secs(BEGIN),
         updated_at: Time::from_secs(BEGIN),
@@ -122,7 +111,9 @@ fn monitor(regions: usize) -> Monitor {
 }
 
 fn kind(url: &str) -> Kind {
-    Kind::Http(Box::new(crate::monitor::HttpSpec::to(url.parse().unwrap())))
+    Kind::Http(Box::new(vigilmon_model::monitor::HttpSpec::to(
+        url.parse().unwrap(),
+    )))
 }
 
 fn epoch() -> Epoch {

@@ -1,7 +1,8 @@
 //! Which votes the region comparison of an incident is based on.
 
+use vigilmon_model::trace::CheckTrace;
+
 use super::*;
-use crate::trace::CheckTrace;
 
 /// The sizes of the failing and the healthy group, if the regions disagree.
 fn groups(incident: &Incident) -> Option<Vec<usize>> {

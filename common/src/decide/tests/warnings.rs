@@ -1,9 +1,10 @@
 //! What people hear of before it is an outage.
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::http::DegradedLatency;
+use vigilmon_model::monitor::{DomainDraft, HttpSpec, KindDraft};
+
 use super::*;
-use crate::id::ChannelId;
-use crate::monitor::http::DegradedLatency;
-use crate::monitor::{DomainDraft, HttpSpec, KindDraft};
 use crate::warning::{Warning, WarningAbout};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -261,11 +262,14 @@ fn a_new_threshold_counts_from_the_next_check() {
     world.certificate = Some(certificate(50));
     assert_eq!(world.seeing(60, &Outcome::Up), []);
     world.save(|monitor| {
-        let mut problems = crate::problem::Problems::none();
+        let mut problems = vigilmon_model::problem::Problems::none();
         let mut http = monitor.spec.kind.http().unwrap().clone();
         let given = [DAY * 60];
-        http.cert_warn =
-            crate::certificate::ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+        http.cert_warn = vigilmon_model::certificate::ExpiryWarnings::check(
+            "cert_warn",
+            Some(&given),
+            &mut problems,
+        );
         monitor.spec.kind = Kind::Http(Box::new(http));
     });
     assert_eq!(world.seeing(60, &Outcome::Up).len(), 1);
@@ -286,11 +290,14 @@ fn an_insecure_monitor_warns_only_with_explicit_thresholds() {
 fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
     let mut insecure = monitor(3);
     let mut http = insecure.spec.kind.http().unwrap().clone();
-    let mut problems = crate::problem::Problems::none();
+    let mut problems = vigilmon_model::problem::Problems::none();
     let given = [DAY * 7];
     http.insecure = true;
-    http.cert_warn =
-        crate::certificate::ExpiryWarnings::check("cert_warn", Some(&given), &mut problems);
+    http.cert_warn = vigilmon_model::certificate::ExpiryWarnings::check(
+        "cert_warn",
+        Some(&given),
+        &mut problems,
+    );
     insecure.spec.kind = Kind::Http(Box::new(http));
     let mut world = World::up(insecure);
     world.certificate = Some(Validity {

@@ -11,15 +11,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use vigilmon_model::id::{IncidentId, ProjectId};
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use crate::decide::{Status, View};
 use crate::fleet::coverage::abbreviated;
 use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
-use crate::id::{IncidentId, ProjectId};
 use crate::incident::{Incident, Resolution, Standing, Subject};
-use crate::name::Region;
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 /// The time between two reviews.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);

@@ -4,10 +4,10 @@
 //! and a weekday.
 
 use jiff::tz::TimeZone;
+use vigilmon_model::duration;
 
 use super::pasted::Spelling;
 use super::reading;
-use crate::duration;
 
 /// The shorthands that systemd defines.
 const SYSTEMD_SHORTHANDS: [(&str, &str); 9] = [

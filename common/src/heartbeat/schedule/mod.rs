@@ -25,10 +25,10 @@ use std::time::Duration;
 
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use vigilmon_model::duration;
+use vigilmon_model::time::Time;
 
 use super::{CRON_GRACE_DEFAULT, EARLY_MAX};
-use crate::duration;
-use crate::time::Time;
 
 mod calendars;
 mod fields;

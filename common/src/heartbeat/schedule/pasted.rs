@@ -7,11 +7,11 @@
 use std::fmt;
 
 use jiff::tz::TimeZone;
+use vigilmon_model::duration;
 
 use super::super::is_pasted;
 use super::calendars;
 use super::reading::{self, shown};
-use crate::duration;
 
 /// Programs that a crontab calls by name, so that they are no user.
 const INTERPRETERS: [&str; 16] = [

@@ -5,10 +5,10 @@
 //! is `*`, as in Quartz. A step may be longer than its field: then it names the first value alone.
 
 use jiff::civil::date;
+use vigilmon_model::plural::counted;
 
 use super::fields::Fields;
 use super::pasted::{self, Explained};
-use crate::plural::counted;
 
 /// Names for expressions, as cron has them.
 const NAMED: [(&str, &str); 7] = [

@@ -1,7 +1,8 @@
+use vigilmon_model::monitor::draft::Known;
+use vigilmon_model::time::Time;
+
 use super::super::{Cron, HeartbeatDraft};
 use super::*;
-use crate::monitor::draft::Known;
-use crate::time::Time;
 
 const URL: &str = "https://status.example.org/ping/7mQk2Vh9x3LrT8wYc5NfBd";
 const ALL: [&str; 12] = [

@@ -3,13 +3,14 @@
 //! An open incident suppresses further alerts, but the job can go on to fail differently, overrun
 //! or stop pinging. Later notifications report that state.
 
+use vigilmon_model::outcome::{REASON_TEXT_MAX, Reason, ReasonCode};
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::format::{at, failure};
 use crate::heartbeat::interface::Effect;
 use crate::heartbeat::{Ping, Signal};
 use crate::incident::{Incident, MonitorFacts};
-use crate::outcome::{REASON_TEXT_MAX, Reason, ReasonCode};
-use crate::time::Time;
 
 impl HeartbeatState {
     /// Updates the open incident's subject, reason, schedule and last ping. Call it before a

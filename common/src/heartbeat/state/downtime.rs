@@ -11,10 +11,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::{HeartbeatState, Numbers};
 use crate::heartbeat::interface::{Downtime, Effect};
 use crate::heartbeat::{DOWNTIME_SHORT_MAX, MOVED_MAX};
-use crate::time::Time;
 
 impl HeartbeatState {
     pub(super) fn apply_downtime(

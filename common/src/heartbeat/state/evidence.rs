@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::format::{at, failure, span};
 use super::incident::Cause;
-use crate::duration;
 use crate::heartbeat::interface::HeartbeatFacts;
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MAX, UNTRACKED};
 use crate::incident::{Evidence, TransitionKind};
-use crate::time::Time;
 
 /// A decision, as far as its evidence words it differently.
 pub(super) enum Decided<'a> {

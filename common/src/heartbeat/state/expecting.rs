@@ -11,11 +11,12 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::incident::Cause;
 use crate::heartbeat::interface::{Effect, OpenRun, Unobserved};
 use crate::heartbeat::{HeartbeatStatus, Schedule};
-use crate::time::Time;
 
 /// The ping that is expected next, or is overdue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::duration;
+use vigilmon_model::duration;
+use vigilmon_model::time::Time;
+
 use crate::heartbeat::{Ping, Signal};
-use crate::time::Time;
 
 /// With its date: `2026-11-25 10:00 UTC`; with seconds where they count.
 pub(super) fn at(time: Time, seconds: bool) -> String {

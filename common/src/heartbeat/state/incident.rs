@@ -4,14 +4,15 @@
 //! or when a run had taken all its time; never before the previous one ended. It is over with the
 //! ping that says so.
 
+use vigilmon_model::identity;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::evidence::Decided;
 use crate::heartbeat::Ping;
 use crate::heartbeat::interface::Effect;
-use crate::identity;
 use crate::incident::{Author, Incident, Resolution, Scope, Subject};
-use crate::outcome::{Reason, ReasonCode};
-use crate::time::Time;
 
 /// Why an incident opens.
 #[derive(Clone, Copy, Debug)]

@@ -4,11 +4,12 @@
 //! refused unless forced. Forced while the awaited ping is missing, it stays closed until the next
 //! sign of life: that the job is silent is known.
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::evidence::Decided;
 use crate::heartbeat::interface::Effect;
 use crate::incident::{ActionKind, Author, Refusal, Resolution};
-use crate::time::Time;
 
 impl HeartbeatState {
     pub(super) fn act(

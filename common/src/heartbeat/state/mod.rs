@@ -10,11 +10,12 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::Epoch;
+use vigilmon_model::time::Time;
+
 use super::interface::{Durable, Effect, Input, KeptBody, StatusSummary, Unobserved};
 use super::{BODIES_KEPT, EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule};
-use crate::id::Epoch;
 use crate::incident::{Incident, Refusal};
-use crate::time::Time;
 
 mod current;
 mod downtime;

@@ -5,9 +5,10 @@
 //! was read earlier than others and comes later, since its body took long, is counted in the second
 //! that has begun. A start of ours begins a second anew.
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use crate::heartbeat::{Ping, STORED_A_SECOND, Signal};
-use crate::time::Time;
 
 /// Pings of one kind may share a row.
 #[derive(Clone, Copy, Debug)]

@@ -6,12 +6,13 @@
 //! closes whatever is open. One that is older than the newest that said either, since its body took
 //! longer, opens and closes nothing.
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::incident::Cause;
 use crate::heartbeat::early_ends::is_late_start;
 use crate::heartbeat::interface::{Effect, LastPing};
 use crate::heartbeat::{HeartbeatStatus, Ping, Signal};
-use crate::time::Time;
 
 impl HeartbeatState {
     pub(super) fn pinged(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {

@@ -12,11 +12,12 @@
 //! which took too long, also for those before. So runs that died like it open no further ones: one
 //! that has a limit is waited for until then, since it may be well, and tells nothing after it.
 
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use crate::heartbeat::interface::OpenRun;
 use crate::heartbeat::{PINGS_KEPT, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX, UNTRACKED};
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 impl HeartbeatState {
     /// Begins or ends the run that a ping is about; returns how many of those that are open began

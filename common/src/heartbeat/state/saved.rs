@@ -11,12 +11,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::evidence::Decided;
 use crate::heartbeat::interface::Effect;
 use crate::heartbeat::{Heartbeat, HeartbeatStatus};
 use crate::incident::{Author, Resolution};
-use crate::time::Time;
 
 impl HeartbeatState {
     pub(super) fn saved(&mut self, heartbeat: &Heartbeat, now: Time, effects: &mut Vec<Effect>) {

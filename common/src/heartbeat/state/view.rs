@@ -1,10 +1,11 @@
 //! View: how a heartbeat stands, for people, with the reason in one line.
 
+use vigilmon_model::time::Time;
+
 use super::HeartbeatState;
 use super::format::{near, span};
 use crate::heartbeat::interface::{OpenRun, View};
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule};
-use crate::time::Time;
 
 impl HeartbeatState {
     /// How it stands, for people.

@@ -181,7 +181,7 @@ fn an_invalid_expression_gets_a_one_line_error() {
 #[test]
 fn an_invalid_zone_and_expression_are_both_reported() {
     let wrong = |expression: &str, zone: &str| {
-        let known = crate::monitor::draft::Known::default();
+        let known = vigilmon_model::monitor::draft::Known::default();
         let problems = cron(expression, zone).check(&known).unwrap_err();
         let fields = problems.as_slice().iter().map(|one| one.field.clone());
         fields.collect::<Vec<_>>()
@@ -479,7 +479,7 @@ fn an_unfixable_expression_lists_all_errors_without_a_suggestion() {
 
 #[test]
 fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
-    let known = crate::monitor::draft::Known::default();
+    let known = vigilmon_model::monitor::draft::Known::default();
     let remedy = |expression: &str| {
         let problems = cron(expression, "UTC").check(&known).unwrap_err();
         problems.as_slice()[0].remedy.clone()

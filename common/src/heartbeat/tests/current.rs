@@ -1,9 +1,10 @@
 //! An open incident follows the job's current state and edits of its heartbeat.
 
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Name;
+
 use super::*;
 use crate::incident::Subject;
-use crate::monitor::Severity;
-use crate::name::Name;
 use crate::notify::body::{Body, Data};
 
 fn hourly() -> World {

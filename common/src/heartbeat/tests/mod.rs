@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::Epoch;
+use vigilmon_model::outcome::ReasonCode;
+
 use super::*;
-use crate::id::Epoch;
 use crate::incident::{ActionKind, Incident, Refusal, Resolution, TransitionKind};
-use crate::outcome::ReasonCode;
 
 mod availability;
 mod basics;
@@ -62,7 +63,7 @@ fn cron(expression: &str, time_zone: &str) -> HeartbeatDraft {
 }
 
 fn spec(draft: &HeartbeatDraft) -> HeartbeatSpec {
-    let known = crate::monitor::draft::Known::default();
+    let known = vigilmon_model::monitor::draft::Known::default();
     draft.check(&known).unwrap()
 }
 

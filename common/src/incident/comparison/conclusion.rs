@@ -1,7 +1,8 @@
 //! The sentence that summarizes a comparison. It states what was observed, and only suggests a cause.
 
+use vigilmon_model::outcome::ReasonCode;
+
 use super::{Cause, Fact, Group, Phase, Row, Step};
-use crate::outcome::ReasonCode;
 
 /// `causes` has one entry for each group. A healthy group is the last.
 pub(super) fn of(groups: &[Group], causes: &[Cause], rows: &[Row]) -> String {

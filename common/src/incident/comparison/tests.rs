@@ -1,11 +1,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_model::id::AgentId;
+use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::trace::{CheckTrace, ServerCertificate};
+
 use super::*;
-use crate::id::AgentId;
 use crate::incident::{AgentEvidence, RegionEvidence, Standing};
-use crate::outcome::{OutcomeKind, Reason, ReasonCode};
-use crate::trace::{CheckTrace, ServerCertificate};
 
 const NOW: Time = Time::from_secs(1_800_000_000);
 

@@ -1,10 +1,10 @@
 //! The heartbeat section of a webhook payload: the schedule and the last ping.
 
 use serde::{Deserialize, Serialize};
+use vigilmon_model::time::Time;
 
 use super::Seconds;
 use crate::heartbeat::{HeartbeatFacts, Schedule};
-use crate::time::Time;
 
 /// The state of a heartbeat after the transition. It has either `expected_every_seconds`, or `cron`
 /// with `time_zone`.

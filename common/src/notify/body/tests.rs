@@ -1,8 +1,9 @@
+use vigilmon_model::outcome::ReasonCode;
+
 use super::*;
 use crate::heartbeat::{Cron, Schedule};
 use crate::incident::{Scope, TransitionKind};
 use crate::notify::testkit::{START, heartbeat_incident, incident, step, system_incident};
-use crate::outcome::ReasonCode;
 
 const URL: &str = "http://127.0.0.1:8440";
 

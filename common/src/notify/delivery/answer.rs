@@ -232,7 +232,7 @@ pub fn backoff(failed: u32, random: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::time::{Time, retry_after};
+    use vigilmon_model::time::{Time, retry_after};
 
     fn kind(status: u16) -> Option<FailureKind> {
         match Answer::of_status(status, None) {

@@ -1,7 +1,8 @@
 //! Per-recipient retries, for when only some recipients of a channel accept a notification.
 
+use vigilmon_model::identity::receiver_key;
+
 use super::{Context, Delivery, Entry, Recipients, Refusal, RowSubject, backoff, fresh_copy};
-use crate::identity::receiver_key;
 use crate::notify::row::Row;
 
 impl Delivery {

@@ -1,8 +1,9 @@
 //! Copies undeliverable notifications to the fallback channel.
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::copy_key;
+
 use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Entry, fresh_copy};
-use crate::id::ChannelId;
-use crate::identity::copy_key;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
 
 impl Delivery {

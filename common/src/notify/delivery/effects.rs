@@ -1,9 +1,10 @@
 //! The inputs and effects of the outbox state machine.
 
+use vigilmon_model::id::{ChannelId, IncidentId};
+use vigilmon_model::time::Time;
+
 use super::Answer;
-use crate::id::{ChannelId, IncidentId};
 use crate::notify::row::Row;
-use crate::time::Time;
 
 /// An input to the outbox state machine.
 #[derive(Clone, Debug)]

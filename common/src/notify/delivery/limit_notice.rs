@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::id::ProjectId;
+use vigilmon_model::id::ProjectId;
+use vigilmon_model::time::Time;
+
 use crate::notify::message::{Fact, Marker, Message};
-use crate::time::Time;
 
 const DAY: Duration = Duration::from_hours(24);
 

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::time::Time;
+use vigilmon_model::time::Time;
 
 /// The number of notifications within [`SHORT_GAP`] that are sent immediately.
 const BURST: usize = 5;

@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use vigilmon_model::id::{ChannelId, ProjectId};
+use vigilmon_model::time::Time;
+
 use super::pace::Pace;
 use super::rejections::Rejections;
-use crate::id::{ChannelId, ProjectId};
 use crate::notify::row::{Row, RowSubject};
-use crate::time::Time;
 
 /// Limits on concurrent delivery attempts.
 #[derive(Clone, Copy, Debug)]

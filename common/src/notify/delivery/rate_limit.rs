@@ -8,11 +8,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use url::Url;
+use vigilmon_model::time::Time;
 
 use super::pace::LONG_GAP;
 use crate::notify::SERVICES;
 use crate::notify::channel::ChannelKind;
-use crate::time::Time;
 
 /// Messages left unused for test notifications, which are never delayed, and for network jitter.
 const HEADROOM: usize = 2;

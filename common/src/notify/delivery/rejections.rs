@@ -13,10 +13,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::{
     Answer, Context, Delivery, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject,
 };
-use crate::time::Time;
 
 /// Rejections of this many different notifications start the backoff.
 const THRESHOLD: usize = 3;

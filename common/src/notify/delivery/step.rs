@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_model::time::Time;
+
 use super::{Change, Report};
 use crate::notify::row::Row;
-use crate::time::Time;
 
 /// The context of one call to [`super::Delivery::on`].
 pub(super) struct Context<'a> {

@@ -1,9 +1,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::id::{ChannelId, Epoch, IncidentId};
+use vigilmon_model::identity::notification_key;
+
 use super::*;
-use crate::id::{ChannelId, Epoch, IncidentId};
-use crate::identity::notification_key;
 use crate::notify::testkit::{START, channel_id};
 
 mod random;
@@ -506,7 +507,7 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
         let channels = project * 10..project * 10 + 10;
         for n in channels.clone() {
             let mut channel = crate::notify::testkit::channel(n);
-            channel.project = crate::id::ProjectId::from_bytes([project; 16]);
+            channel.project = vigilmon_model::id::ProjectId::from_bytes([project; 16]);
             desk.machine.configure_channel(channel.id, Some(&channel));
             desk.machine.set_takes_digests(channel.id, false);
         }

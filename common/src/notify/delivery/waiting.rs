@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use super::{Context, Delivery};
-use crate::id::ChannelId;
 use crate::notify::row::{Purpose, Row, RowState, RowSubject};
-use crate::time::Time;
 
 #[derive(Debug)]
 struct Deferred {

@@ -3,13 +3,14 @@
 //! It must be at least as severe, and no later. A maintenance window of the ancestor covers its channels
 //! regardless, because the outage is planned.
 
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use super::{COALESCE, Outage, RELATED_WITHIN};
-use crate::id::ChannelId;
 use crate::incident::Incident;
 use crate::notify::matching::{Case, picks, silenced, silences};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
-use crate::time::Time;
 
 /// The incident of a dependent, or one that it might have.
 #[derive(Clone, Copy, Debug)]

@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use crate::heartbeat::{HeartbeatFacts, Schedule};
 use crate::incident::Incident;
-use crate::time::Time;
 
 /// Limits both the time until the next ping and the heartbeat's own grace period.
 const NEXT_PING_MAX: Duration = Duration::from_mins(15);

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
 use crate::notify::matching::{Case, Picker, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
-use crate::time::Time;
 
 /// The global incident of an ancestor, as far as it affects the dependents.
 #[derive(Clone, Debug, Eq, PartialEq)]

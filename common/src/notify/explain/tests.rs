@@ -1,12 +1,13 @@
 use std::collections::BTreeMap;
 
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::monitor::draft::{HttpDraft, Known, MonitorDraft};
+use vigilmon_model::name::Region;
+use vigilmon_model::time::Time;
+
 use super::*;
 use crate::heartbeat::HeartbeatDraft;
-use crate::id::MonitorId;
-use crate::monitor::draft::{HttpDraft, Known, MonitorDraft};
-use crate::name::Region;
 use crate::notify::testkit::{channel_id, route, routing, then};
-use crate::time::Time;
 
 /// The monitor `api`, critical, of three regions, labelled `team=core`.
 fn monitor(notify: &[u8]) -> Monitor {
@@ -107,7 +108,7 @@ fn each_failed_matcher_is_listed_with_the_actual_value() {
         ("team".to_owned(), "web".to_owned()),
         ("tier".to_owned(), "1".to_owned()),
     ]);
-    other.monitors = vec![crate::name::Name::parse("shop").unwrap()];
+    other.monitors = vec![vigilmon_model::name::Name::parse("shop").unwrap()];
     other.scopes = vec![Scope::Regional];
     other.events = vec!["system".to_owned()];
     let all = explain(&monitor(&[]), &routing(&[1], vec![other]));
@@ -171,7 +172,9 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
         ..HttpDraft::default()
     };
     let mut watched = monitor(&[]);
-    watched.spec.kind = crate::monitor::KindDraft::from(slow).check(None).unwrap();
+    watched.spec.kind = vigilmon_model::monitor::KindDraft::from(slow)
+        .check(None)
+        .unwrap();
     let routing = routing(&[1, 2], vec![critical, then(route(2, &[2]), &[(60, &[1])])]);
     let all = explain_warnings(&watched, &routing);
     let words: Vec<_> = all.iter().map(|one| one.warning).collect();

@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use vigilmon_model::plural::counted;
+
 use super::{Body, Marker, Message, Zone, dependents, with_local_texts};
 use crate::notify::reminders;
-use crate::plural::counted;
 
 /// The size limit of one list. Services truncate a fact at about 1000, which would drop names
 /// without counting them.

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use super::{Marker, Message, Zone, reason, span};
-use crate::duration;
 use crate::heartbeat::NO_PING;
 use crate::notify::body::{Data, HeartbeatPart, IncidentPart, TransitionPart};
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 /// Renders a heartbeat transition that was decided at `at`.
 pub(super) fn of_heartbeat(

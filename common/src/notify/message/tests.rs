@@ -1,9 +1,10 @@
+use vigilmon_model::outcome::ReasonCode;
+
 use super::*;
 use crate::heartbeat::Schedule;
 use crate::incident::TransitionKind::{Acknowledged, Narrowed, Opened, Resolved, Widened};
 use crate::incident::{Incident, Resolution, Scope, Subject, TransitionKind};
 use crate::notify::testkit::{START, heartbeat_incident, incident, step, system_incident};
-use crate::outcome::ReasonCode;
 
 fn render(incident: &mut Incident, kind: TransitionKind) -> Message {
     step(incident, kind);

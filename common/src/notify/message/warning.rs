@@ -1,10 +1,11 @@
 //! Renders warnings about slow responses and expiring certificates or domains.
 
+use vigilmon_model::certificate;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
 use super::{Marker, Message, Zone, shown_target, span};
-use crate::certificate;
 use crate::notify::body::{Data, WarningPart};
-use crate::outcome::ReasonCode;
-use crate::time::Time;
 
 pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zone) -> Message {
     let target = shown_target(data);
@@ -50,13 +51,13 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::id::WarningId;
     use crate::incident::{Scope, Subject};
-    use crate::monitor::Severity;
     use crate::notify::body::Body;
     use crate::notify::testkit::{START, incident};
-    use crate::outcome::Reason;
     use crate::warning::{Warning, WarningAbout};
+    use vigilmon_model::id::WarningId;
+    use vigilmon_model::monitor::Severity;
+    use vigilmon_model::outcome::Reason;
 
     fn said(about: WarningAbout, reason: Reason) -> String {
         let Subject::Monitor(monitor) = incident(Scope::Global).subject else {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::id::ChannelId;
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
 use crate::incident::Scope;
 use crate::notify::channel::event;
 use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
-use crate::time::Time;
 
 /// Returns the channels to notify when a monitor is down below its quorum, or `None` while all of
 /// them are silenced. `monitor` is the global incident that it would have with a quorum, and

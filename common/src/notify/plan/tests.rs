@@ -1,15 +1,15 @@
 use proptest::prelude::*;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::incident::Scope;
 use crate::incident::TransitionKind::{
     Acknowledged, Commented, Flapping, Narrowed, Opened, Resolved, Widened,
 };
-use crate::monitor::Severity;
-use crate::name::Region;
 use crate::notify::channel::{Route, event};
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, system_incident};
-use crate::outcome::ReasonCode;
 
 /// Moves the incident and returns who is told what: `(channel, event)`.
 fn told(incident: &mut Incident, kind: TransitionKind, routing: &Routing) -> Vec<(u8, String)> {
@@ -93,7 +93,7 @@ fn a_route_that_does_not_match_notifies_no_channel() {
     let fits_not: [fn(&mut Route); 3] = [
         |r| r.severity = vec![Severity::Info],
         |r| r.labels = BTreeMap::from([("team".to_owned(), "other".to_owned())]),
-        |r| r.monitors = vec![crate::name::Name::parse("shop").unwrap()],
+        |r| r.monitors = vec![vigilmon_model::name::Name::parse("shop").unwrap()],
     ];
     for change in fits_not {
         let mut other = route(1, &[1]);

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use vigilmon_model::monitor::Severity;
 
 use super::*;
 use crate::incident::Scope;
 use crate::incident::TransitionKind::{self, Acknowledged, Opened, Resolved};
-use crate::monitor::Severity;
 use crate::notify::channel::Route;
 use crate::notify::row::RowState;
 use crate::notify::silenced::decide;

@@ -40,7 +40,7 @@ pub fn endpoint(base: &str, segments: &[&str], query: &[(&str, &str)]) -> String
         let mut path = url.path().trim_end_matches('/').to_owned();
         for segment in segments {
             path.push('/');
-            path.extend(crate::percent::encode(segment));
+            path.extend(vigilmon_model::percent::encode(segment));
         }
         url.set_path(&path);
     }

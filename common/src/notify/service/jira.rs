@@ -1,13 +1,13 @@
 //! Jira Service Management and Opsgenie: one alert for each incident, with its ID as the alias.
 
 use serde_json::{Value, json};
+use vigilmon_model::monitor::Severity;
 
 use super::pager::{self, Action};
 use super::{
     Answer, Body, Category, Message, Outgoing, Reply, Request, Service, Setting, Settings,
     endpoint, split_endpoint,
 };
-use crate::monitor::Severity;
 use crate::notify::chat;
 
 pub static JIRA: Service = Service {

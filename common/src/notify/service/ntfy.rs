@@ -3,9 +3,9 @@
 
 use serde_json::json;
 use url::Url;
+use vigilmon_model::monitor::Severity;
 
 use super::{Category, Message, Outgoing, Problems, Request, Service, Setting, Settings, URL};
-use crate::monitor::Severity;
 use crate::notify::chat;
 use crate::notify::marker::Marker;
 use crate::notify::message::RUNBOOK;

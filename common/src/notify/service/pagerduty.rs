@@ -1,12 +1,12 @@
 //! PagerDuty's Events API v2: one alert for each incident, triggered, acknowledged and resolved.
 
 use serde_json::{Map, Value, json};
+use vigilmon_model::monitor::Severity;
 
 use super::pager::{self, Action};
 use super::{
     Answer, Body, Category, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings,
 };
-use crate::monitor::Severity;
 use crate::notify::chat;
 use crate::notify::message::{DESCRIPTION, LABELS, RUNBOOK};
 

@@ -3,20 +3,20 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::incident::Scope;
 use crate::incident::TransitionKind::{
     self, Acknowledged, Commented, Narrowed, Opened, Resolved, Widened,
 };
-use crate::monitor::Severity;
 use crate::notify::channel::Route;
 use crate::notify::delivery::{Delivery, Input, Limits};
 use crate::notify::message::Message;
 use crate::notify::testkit::{
     START, channel_id, incident, route, routing, step, system_incident, then,
 };
-use crate::outcome::ReasonCode;
 use crate::silence::Silence;
 use crate::silence::tests::made;
 

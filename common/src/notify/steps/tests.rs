@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::*;
 use crate::incident::Scope;
@@ -11,7 +12,6 @@ use crate::notify::plan::plan;
 use crate::notify::testkit::{
     START, channel_id, incident, route, routing, step, system_incident, then,
 };
-use crate::outcome::ReasonCode;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

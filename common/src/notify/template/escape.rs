@@ -105,7 +105,7 @@ fn text(value: &Value) -> String {
 
 /// Percent-encodes a value. A map becomes `key=value&key=value`, as in Jinja.
 fn urlencode(value: &Value) -> String {
-    let encode = |value: &Value| crate::percent::encode(&text(value)).to_string();
+    let encode = |value: &Value| vigilmon_model::percent::encode(&text(value)).to_string();
     if value.kind() != ValueKind::Map {
         return encode(value);
     }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use crate::notify::body::{
     Body, Data, HeartbeatPart, IncidentPart, MonitorPart, ReasonPart, RegionsPart, Seconds,
     StepPart, SystemPart, TransitionPart, WarningPart,
 };
 use crate::notify::reminders;
-use crate::time::Time;
 
 const ID: &str = "01930000-0000-7000-8000-000000000000";
 const AT: Time = Time::EPOCH;

@@ -1,6 +1,7 @@
+use vigilmon_model::monitor::draft::HttpDraft;
+use vigilmon_model::monitor::{KindDraft, Known};
+
 use super::*;
-use crate::monitor::draft::HttpDraft;
-use crate::monitor::{KindDraft, Known};
 use crate::project::{Overrides, Plan, ProjectName};
 
 fn project(plan: Plan) -> Project {

@@ -6,9 +6,10 @@
 //!
 //! This module does not write or send emails.
 
-use crate::id::{MonitorId, SilenceId};
+use vigilmon_model::id::{MonitorId, SilenceId};
+use vigilmon_model::time::Time;
+
 use crate::silence::Window;
-use crate::time::Time;
 
 use super::{Post, StatusPage};
 

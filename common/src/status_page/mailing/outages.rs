@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::time::Time;
+
 use super::{Event, Observation, Outage};
-use crate::id::MonitorId;
 use crate::status_page::PublicStatus;
-use crate::time::Time;
 
 /// The limits of the grouping interval.
 const GROUPING_MIN: Duration = Duration::from_secs(5);

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use vigilmon_model::time::Time;
+
 use super::{Job, Next, Outcome, Retry};
 use crate::status_page::subscriber::{Subscriber, Subscribers};
-use crate::time::Time;
 
 /// The maximum number of deferred emails of one page. The cursor waits at this limit, because the SMTP
 /// server is then probably deferring all recipients.

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use crate::status_page::subscriber::Subscribers;
-use crate::time::Time;
 
 /// The delay after each temporary rejection. They add up to almost eight hours.
 const DELAYS: [Duration; 8] = [

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::outages::{self, EntryStatus, TrackedOutage};
 use super::{Announcement, Event, WindowChange};
 use crate::maintenance::LISTED_AHEAD;
 use crate::silence::Window;
 use crate::status_page::Post;
-use crate::time::Time;
 
 /// The current state of a page.
 #[derive(Clone, Copy, Debug)]

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use vigilmon_model::identity;
+use vigilmon_model::time::Time;
+
 use super::DropReason;
 use crate::account::Email;
-use crate::identity;
-use crate::time::Time;
 
 /// The maximum number of confirmation emails of one page in any hour.
 pub const CONFIRMATIONS_PER_HOUR: usize = 100;

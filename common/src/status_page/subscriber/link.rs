@@ -7,9 +7,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha2::{Digest, Sha256};
+use vigilmon_model::id::StatusPageId;
 
 use super::Subscriber;
-use crate::id::StatusPageId;
 
 const PROOF_LEN: usize = 16;
 const CHECKSUM_LEN: usize = 4;

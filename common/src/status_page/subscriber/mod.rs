@@ -8,9 +8,10 @@ use std::fmt;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
+use vigilmon_model::time::Time;
+
 use super::StatusPage;
 use crate::account::Email;
-use crate::time::Time;
 
 mod ledger;
 mod link;

@@ -1,7 +1,8 @@
+use vigilmon_model::id::StatusPageId;
+
 use super::DropReason::{AddressLimit, AlreadyConfirmed, PageFull, PageLimit};
 use super::LinkPurpose::{Confirm, Unsubscribe};
 use super::*;
-use crate::id::StatusPageId;
 
 const START: Time = Time::from_secs(1_800_000_000);
 const HOUR: Duration = Duration::from_hours(1);

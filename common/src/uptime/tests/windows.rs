@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::sync::LazyLock;
 
 use proptest::prelude::*;
+use vigilmon_model::time::Time;
 
 use super::{CLOCK_CHANGE, at};
 use crate::maintenance::tests::{Project, name, team, window};
 use crate::silence::{Schedule, Silence, Window};
-use crate::time::Time;
 use crate::uptime::{DAY, Spans};
 
 /// A recurring window, and whether it is active in a minute counted from the clock change.

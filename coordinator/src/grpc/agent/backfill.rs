@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
+use vigilmon_api::api::access::agent::AgentTokenRecord;
 use vigilmon_common::id::SessionId;
 use vigilmon_common::name::Region;
 use vigilmon_common::session::coordinator::{CREDITS, Judge};
@@ -17,7 +18,6 @@ use vigilmon_proto::v1::backfill_message::Message;
 use vigilmon_runtime::fault;
 
 use super::{Service, first_message, malformed};
-use crate::api::access::agent::AgentTokenRecord;
 use crate::grpc::error;
 
 type Outbound = mpsc::Sender<Result<v1::Ack, Status>>;

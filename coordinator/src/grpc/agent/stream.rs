@@ -14,6 +14,9 @@ use futures_util::stream::{FuturesOrdered, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
+use vigilmon_api::api::access::agent::{
+    AgentAccess, AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent,
+};
 use vigilmon_common::fleet::skew::Reading;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::name::Region;
@@ -30,9 +33,6 @@ use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::{fault, random};
 
 use super::{LiveSession, Service, first_message, malformed, rejection_status};
-use crate::api::access::agent::{
-    AgentAccess, AgentTokenRecord, Arrival, CommandError, SESSION_QUEUE, ToAgent,
-};
 use crate::grpc::error;
 
 /// Maximum number of unstored batches per agent. At the limit, the stream is not read.

@@ -17,17 +17,18 @@ use vigilmon_common::session::messages::{
     Welcome,
 };
 use vigilmon_common::time::Time;
+use vigilmon_engine::engine;
+use vigilmon_engine::engine::{Actor, Handle, NoopNotifier, Options};
+use vigilmon_engine::metrics::Metrics;
 use vigilmon_proto::convert::session::{
     agent_message_to_wire, batch_to_wire, coordinator_message_from_wire,
 };
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_proto::v1::agent_service_server::AgentServiceServer;
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
+use vigilmon_store::{ResultQuery, Stores, memory};
 
 use super::*;
-use crate::engine::{self, Actor, Handle, NoopNotifier, Options};
-use crate::metrics::Metrics;
-use crate::store::{ResultQuery, Stores, memory};
 
 mod results;
 mod sessions;

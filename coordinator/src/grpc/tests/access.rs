@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use prost::Message;
 use prost_types::FileDescriptorSet;
 use tonic::Code;
+use vigilmon_engine::engine::{Actor, CommandError, NewApiToken};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_store::Role;
 
 use super::scene::Fixture;
-use crate::engine::{Actor, CommandError, NewApiToken};
 use crate::grpc::methods::BytesCodec;
-use crate::store::Role;
 
 #[tokio::test]
 async fn a_token_cannot_have_the_name_of_a_built_in_actor() {

@@ -4,6 +4,7 @@ use vigilmon_common::id::{AgentId, ProjectId};
 use vigilmon_common::name::Region;
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::session::agent::MONITORS_MAX;
+use vigilmon_engine::engine::Actor;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
@@ -11,7 +12,6 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
 use super::scene::{FakeAgent, Fixture};
 use super::{api, create};
-use crate::engine::Actor;
 
 const WARNING: &str = "region a exceeds the limit of 100000 monitors per agent";
 

@@ -3,12 +3,12 @@
 use tonic::Code;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{ChannelKind, Sealed};
+use vigilmon_engine::engine::Actor;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
 use super::scene::{self, Fixture};
-use crate::engine::Actor;
 
 #[tokio::test]
 async fn a_channel_never_shows_its_secrets_again() {

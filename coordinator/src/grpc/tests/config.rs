@@ -2,13 +2,13 @@
 
 use tokio_stream::StreamExt;
 use tonic::Code;
+use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
+use vigilmon_store::Role;
 
 use super::api;
 use super::scene::{Bearer, Fixture};
-use crate::engine::{Actor, NewApiToken};
-use crate::store::Role;
 
 mod heartbeats;
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tonic::Code;
 use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
+use vigilmon_store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage, PendingId, Role};
 
 use super::scene::Fixture;
-use crate::engine::{Actor, NewApiToken};
-use crate::store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage, PendingId, Role};
 
 #[tokio::test]
 async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {

@@ -7,12 +7,12 @@ use tonic::Code;
 use vigilmon_common::id::{BootId, SessionId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Health;
+use vigilmon_engine::engine::{Actor, Arrival, SESSION_QUEUE};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
 use super::scene::Fixture;
-use crate::engine::{Actor, Arrival, SESSION_QUEUE};
 use crate::fast_clock::FastClock;
 
 #[tokio::test]

@@ -5,16 +5,16 @@ use std::time::Duration;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 use vigilmon_common::heartbeat::{Method, Signal};
+use vigilmon_engine::engine::{Actor, NewApiToken, PingRequest};
 use vigilmon_proto::convert::duration;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_store::Role;
 
 use super::get as get_monitor;
 use super::scene::Fixture;
-use crate::engine::{Actor, NewApiToken, PingRequest};
-use crate::store::Role;
 
 const HOUR: Duration = Duration::from_secs(3600);
 

@@ -12,10 +12,10 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::incident_service_client::IncidentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
+use vigilmon_store::HistoryRecord;
 
 use super::scene::{FakeAgent, Fixture, PATIENCE, down};
 use super::{api, create};
-use crate::store::HistoryRecord;
 
 /// A monitor whose only region sees it down, and its open incident.
 async fn an_outage(scene: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {

@@ -5,14 +5,14 @@ use std::time::Duration;
 use tonic::Code;
 use tonic_types::StatusExt;
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
+use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::convert::duration;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
+use vigilmon_store::Role;
 
 use super::scene::{FakeAgent, Fixture, down};
 use super::{api, create, get};
-use crate::engine::{Actor, NewApiToken};
-use crate::store::Role;
 
 #[tokio::test]
 async fn a_monitor_is_saved_shown_changed_and_removed() {
@@ -248,7 +248,7 @@ async fn the_list_is_filtered_by_status_and_labels() {
 async fn an_on_demand_check_returns_one_result_per_region() {
     let scene = Fixture::start().await;
     let mut agent = scene.agent("us-east").await;
-    let by = crate::engine::Actor::coordinator();
+    let by = vigilmon_engine::engine::Actor::coordinator();
     let empty = vigilmon_common::name::Region::parse("eu-west").unwrap();
     scene.engine.add_region(by, empty).await.unwrap();
     let mut monitors = MonitorServiceClient::new(scene.authorized());
@@ -463,7 +463,7 @@ async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it(
         trusted: false,
         ..Project::default_project()
     };
-    let by = crate::engine::Actor::coordinator();
+    let by = vigilmon_engine::engine::Actor::coordinator();
     scene.engine.create_project(by, project).await.unwrap();
     let request = v1::CreateMonitorRequest {
         project: "acme".to_owned(),

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vigilmon_engine::engine::Actor;
 use vigilmon_proto::convert::duration;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
@@ -12,7 +13,6 @@ use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 
 use super::scene::Fixture;
 use super::{api, create};
-use crate::engine::Actor;
 
 fn team(name: &str) -> HashMap<String, String> {
     [("team".to_owned(), name.to_owned())].into()

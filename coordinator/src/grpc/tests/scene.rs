@@ -12,6 +12,8 @@ use tonic::metadata::MetadataValue;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status, Streaming, async_trait};
+use vigilmon_api::api::Gateway;
+use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use vigilmon_common::monitor::{CAPABILITIES, Meaning};
@@ -21,22 +23,21 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::messages::CheckNow;
 use vigilmon_common::time::Time;
+use vigilmon_engine::channels::Checker;
+use vigilmon_engine::engine;
+use vigilmon_engine::engine::{
+    Actor, Arrival, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
+};
+use vigilmon_engine::metrics::Metrics;
+use vigilmon_engine::smtp::Smtp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
+use vigilmon_store::memory;
+use vigilmon_store::secret::SecretKey;
 
-use crate::api::Gateway;
-use crate::channels::Checker;
-use crate::engine::{
-    self, Actor, Arrival, Handle, NewApiToken, NoopNotifier, SESSION_QUEUE, ToAgent,
-};
 use crate::grpc::{Api, Surroundings, serve};
-use crate::metrics::Metrics;
-use crate::secret::SecretKey;
-use crate::smtp::Smtp;
-use crate::store::memory;
-use crate::web_sessions::WebSessions;
 
 /// How long anything may take before a test fails.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);

@@ -2,15 +2,15 @@
 
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
+use vigilmon_engine::engine::{Actor, NewApiToken};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
+use vigilmon_store::Role;
 
 use super::scene::Fixture;
 use super::{api, create};
-use crate::engine::{Actor, NewApiToken};
-use crate::store::Role;
 
 /// A page that shows these.
 fn page(name: &str, monitors: &[&str]) -> v1::StatusPage {

@@ -3,13 +3,13 @@
 use prost::Message;
 use prost_types::FieldMask;
 use tonic::Code;
+use vigilmon_api::api::{Method, Viewer};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
 use super::scene::Fixture;
-use crate::api::{Method, Viewer};
 
 fn seconds(seconds: i64) -> prost_types::Duration {
     prost_types::Duration { seconds, nanos: 0 }

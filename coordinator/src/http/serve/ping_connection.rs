@@ -17,11 +17,11 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep_until};
+use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::clock::by_timers;
 
 use super::activity::Activity;
 use super::{HEADER_TIMEOUT, IDLE_MAX};
-use crate::metrics::HttpMetrics;
 
 /// The in-flight pings of a connection.
 #[derive(Clone, Default)]

@@ -10,9 +10,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 use vigilmon_runtime::clock::by_timers;
+use vigilmon_web::hosts::Peer;
 
 use super::*;
-use crate::http::Peer;
 use crate::http::routes::without_base;
 
 /// More than sockets keep on their way.

@@ -10,7 +10,7 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::Target;

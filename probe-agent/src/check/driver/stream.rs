@@ -13,7 +13,7 @@ use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock::Stopwatch;
 
 use crate::check::failure::{self, Failure};

@@ -101,8 +101,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Parkable<'_, S> {
 mod tests {
     use std::io::{Read, Write};
 
-    use vigilmon_common::monitor::draft::HttpDraft;
-    use vigilmon_common::outcome::Outcome;
+    use vigilmon_model::monitor::draft::HttpDraft;
+    use vigilmon_model::outcome::Outcome;
 
     use super::*;
     use crate::check::tests::support::{check, contains, ok, read_request, serve};

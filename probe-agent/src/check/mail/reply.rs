@@ -2,7 +2,8 @@
 //!
 //! SMTP is specified in RFC 5321 and 3207, IMAP in RFC 9051, and POP3 in RFC 1939, 2449 and 2595.
 
-use vigilmon_common::monitor::MailProtocol::{self, Imap, Pop3, Smtp};
+use vigilmon_model::monitor::MailProtocol;
+use vigilmon_model::monitor::MailProtocol::{Imap, Pop3, Smtp};
 
 /// How much of a negative reply is kept, in bytes. A reason quotes less.
 const ERROR_MAX: usize = 1024;

@@ -1,4 +1,4 @@
-use vigilmon_common::monitor::HttpDraft;
+use vigilmon_model::monitor::HttpDraft;
 
 use super::*;
 use crate::check::tests::support;

@@ -9,11 +9,11 @@ use std::time::Duration;
 use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::RecordType;
 use tokio::time::{Instant, timeout_at};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::CustomResolver;
-use vigilmon_common::monitor::dns::Rcode;
-use vigilmon_common::monitor::http::IpFamily;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::CustomResolver;
+use vigilmon_model::monitor::dns::Rcode;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
 use super::{Resolver, both_families, no_address, parse_name};

@@ -6,9 +6,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vigilmon_common::address::{AddressPolicy, PUBLIC_ONLY_REMEDY, is_local_name};
-use vigilmon_common::monitor::http::IpFamily;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::{AddressPolicy, PUBLIC_ONLY_REMEDY, is_local_name};
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::{Resolver, parse_name};
 use crate::check::failure::Failure;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::Name;
-use vigilmon_common::monitor::http::IpFamily;
+use vigilmon_model::monitor::http::IpFamily;
 
 use super::system::{DnsConfig, Found};
 use super::{Resolver, shown};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::Outcome;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::Outcome;
 
 use super::*;
 use crate::check::Checker;

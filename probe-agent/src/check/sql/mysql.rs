@@ -6,8 +6,8 @@ mod packet;
 use bytes::BytesMut;
 use mysql_common::proto::codec::PacketCodec;
 use mysql_common::proto::codec::error::PacketCodecError;
-use vigilmon_common::monitor::SqlSpec;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::SqlSpec;
+use vigilmon_model::outcome::ReasonCode;
 
 use self::auth::{AuthError, Authentication};
 use self::packet::{Greeting, LoginReply, ServerError};

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use tokio_postgres::config::SslMode;
 use tokio_postgres::{Config, NoTls};
-use vigilmon_common::monitor::SqlSpec;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::SqlSpec;
+use vigilmon_model::outcome::ReasonCode;
 
 use self::message::{Message, ServerError};
 use super::{ConnectionError, MESSAGE_MAX, Value, evaluate, start_tls, tls_unavailable};

@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{authority, config, identity, serve_tls};
 use super::support::*;

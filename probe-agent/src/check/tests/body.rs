@@ -2,9 +2,9 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::result::EXCERPT_MAX;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::result::EXCERPT_MAX;
 
 use super::super::exchange::BODY_MAX;
 use super::support::*;

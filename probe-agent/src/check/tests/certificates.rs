@@ -12,8 +12,8 @@ use rustls::sign::{CertifiedKey, Signer, SigningKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
 use rustls::{SignatureAlgorithm, SignatureScheme};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, authority, check_tls, config, identity, insecure, serve_tls};
 use super::support::*;

@@ -9,8 +9,8 @@ use rcgen::{
 };
 use rustls::ServerConfig;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_common::monitor::{HttpDraft, OwnCertificatesDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, check_tls, identity, serve_tls};
 use super::support::*;

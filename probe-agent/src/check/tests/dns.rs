@@ -9,10 +9,10 @@ use std::time::Duration;
 use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{A, CNAME, NS, TXT};
 use hickory_resolver::proto::rr::{RData, Record};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{DnsDraft, KindDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::{DnsDraft, KindDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{AMPLE, checker, checker_of, down, ours};
 use crate::check::Checker;

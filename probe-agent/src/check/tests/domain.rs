@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use vigilmon_common::certificate::Expiry;
-use vigilmon_common::monitor::{DomainDraft, OptionsDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
-use vigilmon_common::time::Time;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::{DomainDraft, OptionsDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
+use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 
 use super::scripted::{scripted, tls_for_localhost};

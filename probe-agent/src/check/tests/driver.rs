@@ -7,10 +7,10 @@ use std::time::Duration;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tokio::io::AsyncReadExt;
-use vigilmon_common::monitor::{HostPort, Options};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::SentSecrets;
+use vigilmon_model::monitor::{HostPort, Options};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::problem::Problems;
+use vigilmon_model::redact::SentSecrets;
 
 use super::scripted::{STALL_TIMEOUT, scripted, tls_for_localhost};
 use super::support::{AMPLE, checker, down};

@@ -2,8 +2,8 @@ use std::io::{Read, Write};
 use std::time::Duration;
 
 use tokio::net::TcpSocket;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;

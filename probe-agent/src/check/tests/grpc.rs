@@ -10,8 +10,8 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic_health::ServingStatus;
-use vigilmon_common::monitor::GrpcDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::GrpcDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
 use crate::probe::{Checked, Probe};

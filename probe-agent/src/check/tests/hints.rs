@@ -1,7 +1,7 @@
 //! Hints for unexpected statuses, and the redirect that a reason refers to.
 
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::REASON_TEXT_MAX;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::REASON_TEXT_MAX;
 
 use super::support::*;
 

@@ -1,9 +1,9 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpListener;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::support::*;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
 use crate::probe::Probe;

@@ -1,9 +1,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use vigilmon_common::monitor::MailProtocol::{self, Imap, Pop3, Smtp};
-use vigilmon_common::monitor::{MailDraft, OptionsDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::MailProtocol;
+use vigilmon_model::monitor::MailProtocol::{Imap, Pop3, Smtp};
+use vigilmon_model::monitor::{MailDraft, OptionsDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::*;
 use super::support::*;

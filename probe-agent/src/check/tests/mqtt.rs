@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::net::SocketAddr;
 
-use vigilmon_common::monitor::MqttDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::MqttDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
 use super::support::{AMPLE, checker, down, spec_of};

@@ -7,9 +7,9 @@ use aws_lc_rs::encoding::AsDer;
 use aws_lc_rs::rsa::{KeySize, OAEP_SHA1_MGF1SHA1, OaepPrivateDecryptingKey, PrivateDecryptingKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use vigilmon_common::monitor::{SqlDraft, SqlProtocol};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::{SqlDraft, SqlProtocol};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted, tls_for_localhost};
 use super::support::{AMPLE, checker, down, spec_of};

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::monitor::oauth::OAuthDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::monitor::oauth::OAuthDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::scripted::assert_survives_broken_servers;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use rcgen::{CertificateParams, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{HttpDraft, OwnCertificatesDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::{HttpDraft, OwnCertificatesDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::secure::{Issuer, authority, config, identity, serve_tls};
 use super::support::*;

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::support::*;
 use crate::probe::Probe;

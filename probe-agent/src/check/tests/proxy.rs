@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::ReasonCode;
 
 use super::support::*;
 use crate::probe::{Checked, Probe};

@@ -3,13 +3,13 @@
 use std::io::ErrorKind;
 use std::net::{TcpListener, UdpSocket};
 
-use vigilmon_common::address::PUBLIC_ONLY_REMEDY;
-use vigilmon_common::monitor::{
+use vigilmon_model::address::PUBLIC_ONLY_REMEDY;
+use vigilmon_model::monitor::{
     DnsDraft, GrpcDraft, HttpDraft, MailDraft, MqttDraft, PingDraft, SshDraft, TcpDraft, TlsDraft,
     UdpDraft, WsDraft,
 };
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{AMPLE, checker, ours, spec, spec_of};
 use crate::check::Checker;

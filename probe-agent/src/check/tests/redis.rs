@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use vigilmon_common::monitor::RedisDraft;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::RedisDraft;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{assert_survives_broken_servers, scripted};
 use super::support::{AMPLE, checker, down, spec_of};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{A, CNAME};
 use hickory_resolver::proto::rr::{RData, RecordType};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{HttpDraft, OptionsDraft, TcpDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::{HttpDraft, OptionsDraft, TcpDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::dns::{self, Over, name_server};
 use super::support::*;

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rcgen::SanType;
 use rustls::{ServerConfig, ServerConnection};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::schedule::CheckSpec;
 
 use super::secure::{authority, config, identity};
 use super::support::{AMPLE, checker, checker_of, down, serve};

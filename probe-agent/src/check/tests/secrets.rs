@@ -1,8 +1,8 @@
 //! Targets that echo the secrets of the request.
 
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::outcome::Outcome;
-use vigilmon_common::result::EXCERPT_MAX;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::outcome::Outcome;
+use vigilmon_model::result::EXCERPT_MAX;
 
 use super::support::*;
 

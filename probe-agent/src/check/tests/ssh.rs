@@ -1,8 +1,8 @@
 use std::net::SocketAddr;
 
-use vigilmon_common::monitor::SshDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::SshDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::*;
 use super::support::*;

@@ -5,11 +5,11 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{HttpDraft, KindDraft, Known, MonitorDraft};
-use vigilmon_common::name::Region;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::{HttpDraft, KindDraft, Known, MonitorDraft};
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use crate::check::{Checker, Options, TimeLimits};
 use crate::probe::{Checked, Probe};

@@ -4,9 +4,9 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use rustls::{ServerConnection, StreamOwned};
-use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::monitor::{OptionsDraft, TcpDraft, TlsDraft};
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::{OptionsDraft, TcpDraft, TlsDraft};
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::assert_survives_broken_servers;
 use super::secure::{authority, config, identity};

@@ -1,8 +1,8 @@
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use vigilmon_common::monitor::UdpDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_model::monitor::UdpDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::STALL_TIMEOUT;
 use super::support::*;

@@ -4,9 +4,9 @@ use std::io::Write;
 use std::net::SocketAddr;
 
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use vigilmon_common::monitor::WsDraft;
-use vigilmon_common::outcome::{Outcome, ReasonCode};
-use vigilmon_common::schedule::CheckSpec;
+use vigilmon_model::monitor::WsDraft;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, STALL_TIMEOUT, assert_survives_broken_servers, scripted};
 use super::support::{AMPLE, checker, down, header_of, read_request, spec_of};

@@ -1,7 +1,7 @@
 use http::HeaderValue;
 use proptest::prelude::*;
-use vigilmon_common::monitor::HttpDraft;
-use vigilmon_common::result::EXCERPT_MAX;
+use vigilmon_model::monitor::HttpDraft;
+use vigilmon_model::result::EXCERPT_MAX;
 
 use super::*;
 use crate::check::tests::support::{self, list};

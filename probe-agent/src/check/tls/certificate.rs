@@ -6,9 +6,9 @@ use std::net::IpAddr;
 
 use aws_lc_rs::digest;
 use rustls_pki_types::{CertificateDer, UnixTime};
-use vigilmon_common::certificate::Validity;
-use vigilmon_common::time::Time;
-use vigilmon_common::trace::ServerCertificate;
+use vigilmon_model::certificate::Validity;
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::ServerCertificate;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::public_key::PublicKey;

@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
 use rustls::sign::CertifiedKey;
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
-use vigilmon_common::time::Time;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 
 use super::certificate::{ca_name, display_name, period, read};

@@ -8,8 +8,8 @@ use rustls::crypto::CryptoProvider;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::{self, PemObject};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use vigilmon_common::monitor::{ClientCertificate, OwnCertificates};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::monitor::{ClientCertificate, OwnCertificates};
+use vigilmon_model::outcome::ReasonCode;
 
 use super::trust::Trust;
 use crate::check::failure::Failure;

@@ -6,7 +6,7 @@
 use std::io;
 
 use rustls::{AlertDescription, PeerIncompatible};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_model::outcome::ReasonCode;
 
 use crate::check::failure::{self, Failure};
 

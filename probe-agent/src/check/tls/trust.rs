@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use rustls::crypto::CryptoProvider;
 use rustls_pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
-use vigilmon_common::certificate::Validity;
-use vigilmon_common::time::Time;
+use vigilmon_model::certificate::Validity;
+use vigilmon_model::time::Time;
 use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 
 use super::certificate::{self, Parsed};

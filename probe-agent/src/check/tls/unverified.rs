@@ -1,7 +1,7 @@
 //! Explains why a server's certificate was rejected: which certificate is at fault, and the fix.
 
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::time::Time;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
 use webpki::Error;
 use x509_parser::x509::X509Version;
 

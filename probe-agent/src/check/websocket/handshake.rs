@@ -7,8 +7,8 @@
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header};
 use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
-use vigilmon_common::monitor::HttpSpec;
-use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 
 use crate::check::cookies::Cookies;
 use crate::check::driver::Session;

@@ -1,9 +1,9 @@
 //! Join tokens in the agent's settings.
 
-use vigilmon_common::join_token::JoinToken;
-use vigilmon_common::name::{Name, Region};
-use vigilmon_common::problem::Problem;
-use vigilmon_common::redact::Secret;
+use vigilmon_model::join_token::JoinToken;
+use vigilmon_model::name::{Name, Region};
+use vigilmon_model::problem::Problem;
+use vigilmon_model::redact::Secret;
 use vigilmon_runtime::tls;
 
 use super::*;

@@ -3,8 +3,9 @@
 //! It keeps every live result, and asks for what any opening must be able to show; it knows
 //! nothing of rounds, regions or voters. Incidents must follow each other, each with an id of its own.
 
+use vigilmon_model::id::IncidentId;
+
 use super::*;
-use crate::id::IncidentId;
 
 #[derive(Clone, Debug)]
 struct Heard {
@@ -45,7 +46,11 @@ impl Oracle {
         self.summarised.insert(agent);
     }
 
-    pub(super) fn heard(&mut self, result: &CheckResult, meaning: crate::monitor::Meaning) {
+    pub(super) fn heard(
+        &mut self,
+        result: &CheckResult,
+        meaning: vigilmon_model::monitor::Meaning,
+    ) {
         let live = self.live.entry(result.agent).or_default();
         let newer = live.last().is_none_or(|last| last.started < result.started);
         if newer && result.meaning == meaning && result.outcome.is_conclusive() {

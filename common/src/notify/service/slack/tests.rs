@@ -71,7 +71,7 @@ fn the_bar_color_matches_the_event() {
 #[test]
 fn a_test_has_no_link_and_no_empty_attachment() {
     let test = read(&Message::render(
-        &Body::of_test(crate::time::Time::EPOCH),
+        &Body::of_test(vigilmon_model::time::Time::EPOCH),
         &BTreeMap::new(),
         None,
     ));
@@ -80,7 +80,7 @@ fn a_test_has_no_link_and_no_empty_attachment() {
         1
     );
     let mut bare = Message::render(
-        &Body::of_test(crate::time::Time::EPOCH),
+        &Body::of_test(vigilmon_model::time::Time::EPOCH),
         &BTreeMap::new(),
         None,
     );

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use vigilmon_model::time::Time;
 
 use crate::account::Email;
 use crate::status_page::mailing::{
     Confirmations, DEFERRED_MAX, Delivery, Event, Job, Next, Outcome, Progress,
 };
 use crate::status_page::subscriber::{Subscriber, SubscriberChange, SubscriberState, Subscribers};
-use crate::time::Time;
 
 const NOW: Time = Time::from_secs(1000);
 

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use vigilmon_model::id::{MonitorId, SilenceId};
+use vigilmon_model::time::Time;
 
-use crate::id::{MonitorId, SilenceId};
 use crate::silence::Window;
 use crate::status_page::PublicStatus::{self, Degraded, Down, Maintenance, Unknown, Up};
 use crate::status_page::mailing::{
     Announcement, EntryStatus, Event, JOBS_MAX, Mailings, Observation, Outage, Progress,
 };
 use crate::status_page::{Post, PostStatus};
-use crate::time::Time;
 
 const ENABLED_AT: i64 = 1000;
 

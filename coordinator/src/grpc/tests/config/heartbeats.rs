@@ -2,9 +2,9 @@ use std::sync::Arc;
 
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::time::Time;
+use vigilmon_store::PendingId;
 
 use super::*;
-use crate::store::PendingId;
 
 fn every(seconds: i64) -> v1::heartbeat_spec::Schedule {
     v1::heartbeat_spec::Schedule::Every(prost_types::Duration { seconds, nanos: 0 })

@@ -1,11 +1,11 @@
 //! Accepted and rejected ping URL formats and methods.
 
 use vigilmon_common::heartbeat::{HeartbeatDraft, Method, Signal};
+use vigilmon_engine::engine::Actor;
 use vigilmon_runtime::random;
+use vigilmon_store::token;
 
-use crate::engine::Actor;
 use crate::http::testkit::Fixture;
-use crate::token;
 
 #[tokio::test]
 async fn every_url_format_works_with_every_method() {

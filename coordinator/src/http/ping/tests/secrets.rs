@@ -4,10 +4,10 @@ use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 
 use tracing_subscriber::fmt::MakeWriter;
+use vigilmon_engine::engine::Actor;
+use vigilmon_store::token;
 
-use crate::engine::Actor;
 use crate::http::testkit::Fixture;
-use crate::token;
 
 /// What was logged.
 #[derive(Clone, Default)]

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::name::Name;
+use vigilmon_engine::engine::{Actor, CREATED_BY, CREATED_BY_SLUG_MAX};
+use vigilmon_store::token;
 
-use crate::engine::{Actor, CREATED_BY, CREATED_BY_SLUG_MAX};
 use crate::http::testkit::Fixture;
-use crate::token;
 
 async fn project_key(scene: &Fixture) -> String {
     let (text, record) = token::project_key(&scene.key);

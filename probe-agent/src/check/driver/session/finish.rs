@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
-use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::{assertion, duration};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::{assertion, duration};
 
 use super::{READ_SIZE, Session};
 use crate::check::driver::stream::RECORDED_MAX;

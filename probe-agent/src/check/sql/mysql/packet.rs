@@ -4,7 +4,7 @@ use mysql_common::constants::CapabilityFlags;
 use mysql_common::io::ParseBuf;
 use mysql_common::packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest};
 use mysql_common::proto::MySerialize;
-use vigilmon_common::monitor::SqlSpec;
+use vigilmon_model::monitor::SqlSpec;
 
 use crate::check::sql::Value;
 

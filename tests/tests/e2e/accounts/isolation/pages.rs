@@ -8,7 +8,7 @@ use vigilmon_tests::visitor::Visitor;
 use super::INTRUDER;
 use super::fixture::Fixture;
 
-const PAGE_TABLE: &str = include_str!("../../../../../coordinator/src/http/pages/routes.rs");
+const PAGE_TABLE: &str = include_str!("../../../../../coordinator/web/src/pages/routes.rs");
 
 /// The value of a path parameter, by the part of the path that precedes it. A page with another
 /// parameter fails the test until it has a row here.
@@ -181,7 +181,7 @@ fn paths(template: &str) -> Vec<String> {
 
 /// Routes that are registered outside the page table, and would escape this test.
 fn unlisted_routes() -> Vec<String> {
-    let pages = Path::new(env!("CARGO_MANIFEST_DIR")).join("../coordinator/src/http/pages");
+    let pages = Path::new(env!("CARGO_MANIFEST_DIR")).join("../coordinator/web/src/pages");
     let (mut pending, mut unlisted) = (vec![pages], Vec::new());
     while let Some(path) = pending.pop() {
         if path.is_dir() {

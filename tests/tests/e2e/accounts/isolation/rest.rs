@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::calls::{Call, Outcome};
 use super::fixture::Fixture;
 
-const ROUTE_TABLE: &str = include_str!("../../../../../coordinator/src/rest/routes.rs");
+const ROUTE_TABLE: &str = include_str!("../../../../../coordinator/api/src/rest/routes.rs");
 
 /// A row of the coordinator's route table.
 struct Route {

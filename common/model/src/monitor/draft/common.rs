@@ -1,0 +1,111 @@
+//! Validates the fields that monitors and heartbeats share: name, severity, labels and channels.
+
+use std::collections::BTreeMap;
+
+use super::bounds::{available_channels_hint, cut};
+use super::{Known, LABELS_MAX};
+use crate::id::ChannelId;
+use crate::monitor::Severity;
+use crate::name::{Name, composed};
+use crate::problem::Problems;
+
+/// In bytes.
+const LABEL_KEY_MAX: usize = 63;
+/// In characters.
+const LABEL_VALUE_MAX: usize = 200;
+
+#[doc(hidden)]
+pub fn name(input: Option<&String>, what: &str, problems: &mut Problems) -> Option<Name> {
+    let Some(name) = input else {
+        problems.add("name", format!("{what} needs a name"), "");
+        return None;
+    };
+    let reject = |error: crate::name::InvalidName| {
+        problems.add(
+            "name",
+            format!("`{}` is not a valid name", cut(name)),
+            error.to_string(),
+        );
+    };
+    Name::parse(name).map_err(reject).ok()
+}
+
+/// `critical`, `warning` or `info`.
+#[doc(hidden)]
+pub fn severity(input: Option<&String>, problems: &mut Problems) -> Severity {
+    let Some(text) = input else {
+        return Severity::default();
+    };
+    text.trim().parse().unwrap_or_else(|_| {
+        let message = format!("`{}` is not a valid severity", cut(text));
+        problems.add("severity", message, "use critical, warning or info");
+        Severity::default()
+    })
+}
+
+/// Validates labels and normalizes their values, so that identical-looking values compare equal.
+#[doc(hidden)]
+pub fn labels(
+    input: Option<&BTreeMap<String, String>>,
+    problems: &mut Problems,
+) -> BTreeMap<String, String> {
+    let labels = input.cloned().unwrap_or_default();
+    if labels.len() > LABELS_MAX {
+        let message = format!("too many labels ({})", labels.len());
+        problems.add("labels", message, format!("specify at most {LABELS_MAX}"));
+    }
+    let key_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
+    for (key, value) in &labels {
+        if !(1..=LABEL_KEY_MAX).contains(&key.len()) || !key.chars().all(key_char) {
+            let remedy = format!("use 1 to {LABEL_KEY_MAX} characters from A-Z a-z 0-9 . _ - /");
+            problems.add(
+                "labels",
+                format!("`{}` is not a valid label key", cut(key)),
+                remedy,
+            );
+        }
+        if value.chars().count() > LABEL_VALUE_MAX || value.chars().any(char::is_control) {
+            let remedy = format!("use at most {LABEL_VALUE_MAX} characters on a single line");
+            let message = format!("`{}` is not a valid label value", cut(value));
+            problems.add("labels", message, remedy);
+        }
+    }
+    let kept = |value: String| {
+        let composed = composed(&value);
+        // Normalization expands a few characters. A stored value of maximum length must stay valid.
+        match composed.chars().count() {
+            0..=LABEL_VALUE_MAX => composed.into_owned(),
+            _ => value,
+        }
+    };
+    let labels = labels.into_iter();
+    labels.map(|(key, value)| (key, kept(value))).collect()
+}
+
+/// Resolves channel names or IDs, and removes duplicates.
+#[doc(hidden)]
+pub fn notify(
+    input: Option<&Vec<String>>,
+    known: &Known<'_>,
+    problems: &mut Problems,
+) -> Vec<ChannelId> {
+    let mut channels = Vec::new();
+    for text in input.into_iter().flatten().map(|text| text.trim()) {
+        let id = text.parse::<ChannelId>().ok();
+        let found = match known.channels {
+            Some(known) => id
+                .filter(|id| known.values().any(|other| other == id))
+                .or_else(|| known.get(&Name::parse(text).ok()?).copied()),
+            None => id,
+        };
+        match found {
+            Some(id) if channels.contains(&id) => {}
+            Some(id) => channels.push(id),
+            None => {
+                let message = format!("channel `{}` does not exist", cut(text));
+                problems.add_dangling("notify", message, available_channels_hint(known.channels));
+            }
+        }
+    }
+    channels
+}

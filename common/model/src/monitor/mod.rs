@@ -1,0 +1,238 @@
+//! Monitors and their specifications.
+//!
+//! A [`MonitorSpec`] is always valid, because it is created by validating a [`draft`].
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::num::NonZeroU8;
+use std::str::FromStr;
+use std::time::Duration;
+
+use crate::annotations::Annotations;
+use crate::certificate::ExpiryWarnings;
+use crate::id::{ChannelId, MonitorId, ProjectId};
+use crate::name::{Name, Region};
+use crate::problem::InvalidWord;
+use crate::quorum::{Policy, Quorum};
+use crate::time::Time;
+
+mod destination;
+pub mod draft;
+mod fields;
+mod invert;
+mod kind;
+mod meaning;
+mod status_set;
+
+pub use destination::{Destination, MovedSecrets};
+pub use draft::{Known, MonitorDraft};
+pub use fields::{description_field, fields, labels_field, notify_field, runbook_field};
+pub(crate) use invert::missing_capability;
+pub use invert::{INVERT, display_target};
+pub use kind::*;
+pub use meaning::{Meaning, MeaningBytes};
+pub use status_set::{InvalidStatusSet, StatusSet};
+
+/// The validated configuration of a monitor.
+#[derive(Clone, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct MonitorSpec {
+    /// Unique among the project's monitors and heartbeats.
+    pub name: Name,
+    /// The check type and its settings.
+    pub kind: Kind,
+    /// Whether the monitor is up when its check fails, and down when it succeeds.
+    pub invert: bool,
+    /// The time between scheduled checks in one region, at least 1 s.
+    pub interval: Duration,
+    /// The timeout for the entire check, including redirects. From 100 ms to `interval`.
+    pub timeout: Duration,
+    /// Sorted, unique and never empty.
+    pub regions: Vec<Region>,
+    /// How many regions must agree.
+    pub quorum: Policy,
+    /// Consecutive Down results that make an agent vote Down.
+    pub failures: NonZeroU8,
+    /// Consecutive successes that make an agent vote Up again.
+    pub successes: NonZeroU8,
+    /// How long a regional failure must last to open an incident. Zero disables regional incidents.
+    pub regional_after: Duration,
+    /// How long an outage must last before an incident opens.
+    #[doc(hidden)]
+    pub down_after: Duration,
+    pub severity: Severity,
+    pub labels: BTreeMap<String, String>,
+    /// Channels that are notified in addition to those that routes select.
+    pub notify: Vec<ChannelId>,
+    /// The monitors and heartbeats that it depends on directly.
+    pub depends_on: Vec<MonitorId>,
+    /// The description and runbook URL.
+    pub annotations: Annotations,
+}
+
+impl MonitorSpec {
+    /// A specification with the default settings, for callers that set the fields without validation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(name: Name, kind: Kind, regions: Vec<Region>) -> Self {
+        Self {
+            name,
+            kind,
+            regions,
+            invert: false,
+            interval: draft::INTERVAL_DEFAULT,
+            timeout: draft::TIMEOUT_DEFAULT,
+            quorum: Policy::default(),
+            failures: NonZeroU8::MIN,
+            successes: NonZeroU8::MIN,
+            regional_after: draft::REGIONAL_AFTER_DEFAULT,
+            down_after: Duration::ZERO,
+            severity: Severity::Critical,
+            labels: BTreeMap::new(),
+            notify: Vec::new(),
+            depends_on: Vec::new(),
+            annotations: Annotations::default(),
+        }
+    }
+
+    /// The first capability that an agent needs for this monitor and that is not in `capabilities`.
+    #[must_use]
+    pub fn missing_capability(
+        &self,
+        public_only: bool,
+        capabilities: &[String],
+    ) -> Option<&'static str> {
+        missing_capability(&self.kind, self.invert, public_only, capabilities)
+    }
+
+    /// The thresholds for latency warnings. An inverted monitor has none.
+    #[must_use]
+    pub fn degraded_latency(&self) -> Option<options::DegradedLatency> {
+        self.kind.degraded_latency().filter(|_| !self.invert)
+    }
+
+    /// The thresholds for certificate expiry warnings. An inverted monitor has none.
+    #[must_use]
+    pub fn expiry_warnings(&self) -> Option<&ExpiryWarnings> {
+        self.kind.expiry_warnings().filter(|_| !self.invert)
+    }
+
+    /// Settings of the check that are valid but probably do not work as intended.
+    #[must_use]
+    pub fn check_warnings(&self) -> Vec<String> {
+        let mut warnings = self.kind.warnings();
+        // The only TCP warning is about completed connections, which such a monitor does not expect.
+        if self.invert && matches!(self.kind, Kind::Tcp(_)) {
+            warnings.clear();
+        }
+        if self.invert && self.kind.degraded_latency().is_some() {
+            let warning = "an inverted monitor is never degraded; remove --degraded-latency";
+            warnings.push(warning.to_owned());
+        }
+        warnings
+    }
+
+    /// Whether a sustained failure in one region opens a regional incident. False if that is
+    /// disabled or the quorum is one region.
+    #[must_use]
+    pub fn has_regional_incidents(&self) -> bool {
+        let quorum = Quorum::new(self.quorum, self.regions.len());
+        quorum.is_ok_and(|q| q.required() >= 2) && !self.regional_after.is_zero()
+    }
+}
+
+/// A stored monitor: its specification and the coordinator's metadata.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Monitor {
+    pub id: MonitorId,
+    pub spec: MonitorSpec,
+    pub paused: bool,
+    pub created_at: Time,
+    pub updated_at: Time,
+    /// Incremented on every save. Used as the ETag.
+    pub version: u64,
+    pub project: ProjectId,
+}
+
+impl Monitor {
+    /// A new monitor of the `default` project.
+    #[must_use]
+    pub const fn new(id: MonitorId, spec: MonitorSpec, now: Time) -> Self {
+        Self {
+            id,
+            spec,
+            paused: false,
+            created_at: now,
+            updated_at: now,
+            version: 1,
+            project: ProjectId::DEFAULT,
+        }
+    }
+
+    /// A copy with the next version and a new update time.
+    #[must_use]
+    pub fn saved_again(&self, now: Time) -> Self {
+        Self {
+            updated_at: now,
+            version: self.version + 1,
+            ..self.clone()
+        }
+    }
+}
+
+/// The urgency of an incident or warning.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum Severity {
+    /// Informational.
+    Info,
+    /// Needs attention the same day.
+    Warning,
+    /// Needs immediate attention.
+    #[default]
+    Critical,
+}
+
+impl Severity {
+    /// Every severity, lowest first.
+    pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
+
+    /// The name used in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Info => "info",
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+
+    /// The next lower severity, used for regional incidents. `Info` is unchanged.
+    #[must_use]
+    pub const fn lower(self) -> Self {
+        match self {
+            Self::Critical => Self::Warning,
+            Self::Warning | Self::Info => Self::Info,
+        }
+    }
+}
+
+impl fmt::Display for Severity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl FromStr for Severity {
+    type Err = InvalidWord;
+    fn from_str(text: &str) -> Result<Self, InvalidWord> {
+        match text {
+            "info" => Ok(Self::Info),
+            "warning" => Ok(Self::Warning),
+            "critical" => Ok(Self::Critical),
+            _ => Err(InvalidWord {
+                value: text.to_owned(),
+                allowed: "critical, warning or info",
+            }),
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Creating accounts and setting passwords: setup, and the one-time links for invitations, sign-up and
+//! password reset. A rejected form does not consume its link.
+
+use std::sync::Arc;
+
+use vigilmon_common::account::{AccountError, Email, Joiner, LinkTarget};
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::project::{Project, ProjectName};
+use vigilmon_common::sign_in::mail_limit::MailLimited;
+use vigilmon_common::sign_in::password::Password;
+
+use super::{AccountAccess, NextStep, Rejection, Rejections, Result, SignedIn};
+use crate::api::Operator;
+
+/// A link that anonymous visitors can request by email.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum LinkRequest {
+    SignUp,
+    PasswordReset,
+}
+
+impl AccountAccess {
+    /// Creates the first account, and returns the secret of its session.
+    pub async fn set_up(&self, _: &Operator, email: &str, password: &str) -> Result<String> {
+        let mut problems = Rejections::default();
+        let email = problems.check(Email::parse(email));
+        let password = problems.check(Password::parse(password));
+        let (email, password) = email.zip(password).ok_or(problems)?;
+        let hash = self.hash(password).await?;
+        let session = self.engine.set_up_account(email.clone(), hash).await?;
+        self.reset_attempts(&email);
+        Ok(session)
+    }
+
+    pub const fn offers(&self, request: LinkRequest) -> bool {
+        match request {
+            LinkRequest::SignUp => self.sign_up && self.mailer.is_some(),
+            LinkRequest::PasswordReset => self.mailer.is_some(),
+        }
+    }
+
+    /// Emails a link if the address qualifies and the limits allow it. Only a malformed address is
+    /// rejected, so the result does not reveal whether an account exists.
+    pub fn request_link(&self, request: LinkRequest, address: &str) -> Result<()> {
+        let email = Email::parse(address)?;
+        let has_account = self.engine.account(&email).is_some();
+        let qualifies =
+            self.offers(request) && has_account == (request == LinkRequest::PasswordReset);
+        let Some(mailer) = self.mailer.as_ref().filter(|_| qualifies) else {
+            return Ok(());
+        };
+        // Counted separately, so that a user who mistypes the password at sign-up can reset it.
+        let key = format!("{request:?} {email}");
+        let admitted = self.limits().mails.admit(&key, self.now());
+        match (admitted, request) {
+            (Ok(()), LinkRequest::SignUp) => mailer.send_sign_up_link(email),
+            (Ok(()), LinkRequest::PasswordReset) => mailer.send_reset_link(email),
+            (Err(MailLimited::Address), _) => {}
+            (Err(MailLimited::Total), _) => {
+                self.metrics().sign_in_mail_limited.inc();
+            }
+        }
+        Ok(())
+    }
+
+    /// What a valid link is for. Disabling sign-up invalidates the sign-up links.
+    pub fn link(&self, secret: &str) -> Option<LinkTarget> {
+        let target = self.engine.account_link(secret);
+        target.filter(|target| self.sign_up || !matches!(target, LinkTarget::SignUp { .. }))
+    }
+
+    /// The project of an invitation.
+    pub fn project(&self, id: ProjectId) -> Arc<Project> {
+        self.engine.in_project_of(id).project()
+    }
+
+    /// Accepts an invitation by creating an account, and returns the secret of its session.
+    pub async fn join(&self, link: &str, email: &Email, password: &str) -> Result<String> {
+        let joiner = Joiner::Password(self.hash(Password::parse(password)?).await?);
+        let (_, session) = self.engine.accept_invitation(link, joiner).await?;
+        self.reset_attempts(email);
+        Ok(session.ok_or(AccountError::InvalidLink)?)
+    }
+
+    /// Accepts an invitation with an existing account.
+    pub async fn join_as(&self, link: &str, user: &SignedIn) -> Result<()> {
+        let joiner = Joiner::Account(user.account.email.clone());
+        self.engine.accept_invitation(link, joiner).await?;
+        Ok(())
+    }
+
+    /// Creates an account and its project, and returns the project's ID and the session's secret.
+    pub async fn sign_up(
+        &self,
+        link: &str,
+        email: &Email,
+        password: &str,
+        project: &str,
+    ) -> Result<(ProjectId, String)> {
+        let mut problems = Rejections::default();
+        let password = problems.check(Password::parse(password));
+        let project = problems.check(self.available_name(project));
+        let (password, project) = password.zip(project).ok_or(problems)?;
+        let hash = self.hash(password).await?;
+        let created = self.engine.sign_up(link, hash, project).await?;
+        self.reset_attempts(email);
+        Ok(created)
+    }
+
+    /// Sets a new password and ends the account's sessions. TOTP is still required to sign in.
+    pub async fn reset_password(&self, link: &str, password: &str) -> Result<NextStep> {
+        let hash = self.hash(Password::parse(password)?).await?;
+        let account = self.engine.reset_password(link, hash).await?;
+        self.after_password(&account).await
+    }
+
+    fn available_name(&self, text: &str) -> Result<ProjectName, Rejection> {
+        let name = ProjectName::parse(&text.to_ascii_lowercase())?;
+        let exists = self.engine.in_project(name.as_str()).is_some();
+        if exists || self.reserved_names.contains(&name) {
+            return Err(AccountError::ProjectExists.into());
+        }
+        Ok(name)
+    }
+}

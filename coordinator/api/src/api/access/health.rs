@@ -1,0 +1,19 @@
+//! Access for health checks and the metrics endpoint.
+
+use vigilmon_engine::engine::CommandError;
+
+access! {
+    /// Reads the state of the stores and the coordinator's own metrics.
+    pub struct HealthAccess;
+}
+
+impl HealthAccess {
+    delegate! {
+        pub async fn render_metrics() -> Result<String, CommandError>;
+    }
+
+    /// The error of a store that has failed.
+    pub fn store_failure(&self) -> Option<String> {
+        Some(self.engine().stores().failure()?.to_string())
+    }
+}

@@ -1,0 +1,419 @@
+//! Plans, applies and exports the entire configuration. A plan is computed on a snapshot and
+//! applied by the engine.
+//!
+//! Drafts and secrets are parsed as for single objects, so a secret that equals the stored one is
+//! not a change. Only an admin's export with `show_secrets` returns secrets.
+
+use std::collections::BTreeMap;
+
+use futures_util::stream;
+use vigilmon_common::fleet::coverage::quorum_warning;
+use vigilmon_common::monitor::MovedSecrets;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::plural::counted;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::references::Edit;
+use vigilmon_engine::engine::{Configuration, Plan, Wanted, WantedChannel, WantedRegion};
+use vigilmon_proto::convert::monitor::draft_over;
+use vigilmon_proto::convert::route::{self, unheard_to_wire};
+use vigilmon_proto::convert::spec::moved_secrets;
+use vigilmon_proto::convert::{heartbeat, silence};
+use vigilmon_proto::v1;
+use vigilmon_store::token;
+
+use self::capacity::RegionGrowth;
+use self::format::ChangeList;
+use super::status_page_draft::SubmittedPage;
+use super::warnings::add_warning;
+use super::{
+    Admin, ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error, ping_token,
+};
+
+mod capacity;
+mod export;
+mod format;
+mod regions;
+
+pub(crate) use regions::reassign_region;
+
+/// The maximum number of problems in a response.
+const PROBLEMS_MAX: usize = 10_000;
+
+pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
+    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
+    let mut response = v1::PlanResponse {
+        etag: planned.current.etag.clone(),
+        ..v1::PlanResponse::default()
+    };
+    match planned.plan {
+        Ok(plan) => {
+            response.unchanged = count(plan.unchanged);
+            response.steps = plan_steps(ctx, &planned.current, &plan);
+            RegionGrowth::of(&plan).warn(ctx, &mut response.steps, false);
+            response.unheard = planned.unrouted;
+            response.notes = [plan.notes, plan.references.notes].concat();
+            add_warnings(&mut response.steps, &planned.moved);
+        }
+        Err(problems) => response.problems = problems_to_wire(&problems),
+    }
+    Ok(response)
+}
+
+pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
+    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
+    if !request.etag.is_empty() && request.etag != planned.current.etag {
+        return Err(ApiError::Conflict {
+            object: Object::Configuration,
+            reference: ctx.project().to_owned(),
+        });
+    }
+    let plan = planned.plan?;
+    if !plan.regions.is_empty() {
+        // Only admins manage regions. Anyone may list the existing ones unchanged.
+        ctx.require(RequiredRole::Admin, None)?;
+    }
+    let mut response = v1::ApplyResponse {
+        unchanged: count(plan.unchanged),
+        steps: plan_steps(ctx, &planned.current, &plan),
+        secrets: planned.generated_secrets,
+        notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
+        unheard: planned.unrouted,
+    };
+    add_warnings(&mut response.steps, &planned.moved);
+    let growth = RegionGrowth::of(&plan);
+    ctx.apply(plan).await?;
+    growth.warn(ctx, &mut response.steps, true);
+    Ok(response)
+}
+
+pub(crate) async fn validate_plan(ctx: &Editor, request: v1::PlanRequest) -> Result<()> {
+    compute_plan(ctx, request.configuration, request.prune)
+        .await?
+        .plan?;
+    Ok(())
+}
+
+pub(crate) async fn validate_apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<()> {
+    compute_plan(ctx, request.configuration, request.prune)
+        .await?
+        .plan?;
+    Ok(())
+}
+
+pub(crate) async fn preview_removal(
+    ctx: &Viewer,
+    request: v1::PreviewRemovalRequest,
+) -> Result<v1::PreviewRemovalResponse> {
+    let open = ctx.incidents(true);
+    let mut warnings = Vec::new();
+    let directory = ctx.directory();
+    let edit = match (
+        directory.find_watched(&request.id),
+        directory.channel(&request.id),
+    ) {
+        (Some(watched), _) => Edit::Remove([watched].into()),
+        (None, Some(channel)) => {
+            warnings.extend(channel.removal_warning(open.iter().map(|incident| &**incident)));
+            Edit::RemoveChannel(channel.id)
+        }
+        (None, None) => return Err(error::not_found(Object::Monitor, &request.id)),
+    };
+    let updates = directory.follow(&edit, ctx.now());
+    warnings.extend(updates.warnings.into_values());
+    let notes = updates.notes;
+    Ok(v1::PreviewRemovalResponse { notes, warnings })
+}
+
+pub(crate) async fn export(
+    ctx: &Viewer,
+    request: v1::ExportRequest,
+) -> Result<Streaming<v1::Configuration>> {
+    let admin = request
+        .show_secrets
+        .then(|| Admin::try_from(ctx))
+        .transpose()?;
+    if let Some(admin) = &admin {
+        admin.audit_secret_export().await?;
+    }
+    let export = export::Export {
+        current: &ctx.configuration(),
+        project: ctx.project(),
+        now: ctx.now(),
+        key: admin.as_ref().map(|admin| admin.secret_key()),
+    };
+    Ok(Streaming::new(stream::iter(export.parts()?)))
+}
+
+/// A plan, and the data for its response.
+struct Planned {
+    current: Configuration,
+    plan: Result<Plan, Problems>,
+    generated_secrets: Vec<v1::MadeSecret>,
+    /// The monitors and heartbeats that the plan leaves unrouted.
+    unrouted: Option<v1::Unheard>,
+    /// The monitors whose stored secrets an admin sends to a new destination.
+    moved: BTreeMap<Name, MovedSecrets>,
+}
+
+/// Adds a warning to the step of each monitor in `moved`.
+fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecrets>) {
+    for step in steps
+        .iter_mut()
+        .filter(|step| step.object == Object::Monitor.as_str())
+    {
+        if let Some(moved) = Name::parse(&step.name)
+            .ok()
+            .and_then(|name| moved.get(&name))
+        {
+            add_warning(&mut step.advice, &moved.warning());
+        }
+    }
+}
+
+fn plan_steps(ctx: &Viewer, current: &Configuration, plan: &Plan) -> Vec<v1::ConfigStep> {
+    let mut steps = ChangeList::of(current, plan).steps(plan, &ctx.incidents(true));
+    let now = ctx.now();
+    let with_agents = ctx.directory().regions_with_agents(now);
+    let saved = plan.monitors.iter().map(|save| &save.now);
+    let warnings: BTreeMap<&str, String> = saved
+        .filter(|monitor| !monitor.paused)
+        .filter_map(|m| Some((m.spec.name.as_str(), quorum_warning(&m.spec, &with_agents)?)))
+        .collect();
+    for step in &mut steps {
+        if step.object == Object::Monitor.as_str()
+            && let Some(warning) = warnings.get(step.name.as_str())
+        {
+            add_warning(&mut step.advice, warning);
+        }
+    }
+    if let Some(step) = steps
+        .iter_mut()
+        .find(|it| it.object == Object::Route.as_str())
+    {
+        for warning in super::warnings::new_gaps(current, &current.with(plan)) {
+            add_warning(&mut step.advice, &warning);
+        }
+    }
+    steps
+}
+
+/// Runs on a blocking thread, because validating thousands of resources is slow.
+async fn compute_plan(
+    ctx: &Editor,
+    wire: Option<v1::Configuration>,
+    prune: Option<v1::Prune>,
+) -> Result<Planned> {
+    let mut wire = error::required(wire, "configuration")?;
+    let mut pages = Vec::new();
+    for page in std::mem::take(&mut wire.status_pages) {
+        let stored = ctx.status_page(page.name.trim()).ok();
+        let stored = stored.as_ref().map(|stored| &stored.page);
+        pages.push(SubmittedPage::hash(ctx, page, stored).await?);
+    }
+    let caller = ctx.clone();
+    let work = tokio::task::spawn_blocking(move || {
+        let ctx = caller;
+        let current = ctx.configuration();
+        let mut converter = Converter {
+            ctx: &ctx,
+            current: &current,
+            problems: Problems::none(),
+            generated_secrets: Vec::new(),
+            moved: BTreeMap::new(),
+        };
+        let desired = converter.convert(wire, pages, prune);
+        let (problems, generated_secrets, moved) = (
+            converter.problems,
+            converter.generated_secrets,
+            converter.moved,
+        );
+        let plan = ctx.plan(&current, &desired, problems, &|| {
+            token::for_pings(ctx.secret_key()).1
+        });
+        // The drafts of a large configuration account for much of the peak memory.
+        drop(desired);
+        let unrouted = plan.as_ref().ok().and_then(|plan| {
+            let silenced = current.silenced_by(&current.with(plan));
+            unheard_to_wire(&silenced)
+        });
+        Planned {
+            current,
+            plan,
+            generated_secrets,
+            unrouted,
+            moved,
+        }
+    });
+    let planned = work.await;
+    let planned = planned.map_err(|error| ApiError::Internal(error.to_string()))?;
+    for save in planned.plan.iter().flat_map(|plan| &plan.status_pages) {
+        super::trust::authorize_host(ctx, save.former.as_ref(), &save.now)?;
+    }
+    Ok(planned)
+}
+
+/// Converts the desired configuration from protobuf to drafts, and collects its problems.
+struct Converter<'a> {
+    ctx: &'a Editor,
+    current: &'a Configuration,
+    problems: Problems,
+    generated_secrets: Vec<v1::MadeSecret>,
+    moved: BTreeMap<Name, MovedSecrets>,
+}
+
+impl Converter<'_> {
+    fn convert(
+        &mut self,
+        wire: v1::Configuration,
+        pages: Vec<SubmittedPage>,
+        prune: Option<v1::Prune>,
+    ) -> Wanted {
+        let regions = wire.regions.into_iter().map(|region| WantedRegion {
+            name: region.id,
+            display_name: region.display_name,
+        });
+        let mut desired = Wanted {
+            regions: regions.collect(),
+            prune: prune.map(|prune| prune.labels.into_iter().collect()),
+            ..Wanted::default()
+        };
+        for (index, channel) in wire.channels.into_iter().enumerate() {
+            let channel = self.channel(&format!("channels[{index}]"), channel);
+            desired.channels.push(channel);
+        }
+        for (index, route) in wire.routes.into_iter().enumerate() {
+            let mut nested = Problems::none();
+            desired
+                .routes
+                .push(route::draft_from_wire(route, &mut nested));
+            self.problems
+                .extend_below(&format!("routes[{index}]"), nested);
+        }
+        for (index, monitor) in wire.monitors.into_iter().enumerate() {
+            let spec = monitor.spec.unwrap_or_default();
+            let name = Name::parse(&monitor.name).ok();
+            let stored = name
+                .as_ref()
+                .and_then(|name| self.current.monitors.get(name));
+            desired.paused.extend(name.zip(spec.paused));
+            let mut nested = Problems::none();
+            let stored = stored.map(|stored| &stored.spec);
+            let mut draft = draft_over(&monitor.name, &spec, stored, &mut nested);
+            if let Some(stored) = stored {
+                draft.annotations = draft.annotations.or(&stored.annotations);
+            }
+            if let Some(stored) = stored
+                && let Some(moved) = moved_secrets(stored, &spec, &draft)
+            {
+                // Only an admin may send stored secrets to a new destination.
+                if self.ctx.has_role(RequiredRole::Admin) {
+                    self.moved.insert(stored.name.clone(), moved);
+                } else {
+                    nested.extend(moved.problems());
+                }
+            }
+            self.problems
+                .extend_below(&format!("monitors[{index}]"), nested);
+            desired.monitors.push(draft);
+        }
+        for (index, heartbeat) in wire.heartbeats.into_iter().enumerate() {
+            let spec = heartbeat.spec.unwrap_or_default();
+            let mut nested = Problems::none();
+            let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut nested);
+            let name = Name::parse(&heartbeat.name).ok();
+            let stored = name
+                .as_ref()
+                .and_then(|name| self.current.heartbeats.get(name));
+            if let Some(stored) = stored {
+                draft.annotations = draft.annotations.or(&stored.spec.annotations);
+            }
+            let id = stored.map(|stored| stored.id);
+            let token = ping_token::read(self.ctx, spec.token.as_deref(), id, &mut nested);
+            desired
+                .ping_tokens
+                .extend(name.clone().zip(token.map(|it| it.stored)));
+            desired.paused.extend(name.zip(spec.paused));
+            self.problems
+                .extend_below(&format!("heartbeats[{index}]"), nested);
+            desired.heartbeats.push(draft);
+        }
+        for (index, page) in pages.into_iter().enumerate() {
+            let mut nested = Problems::none();
+            let mut stored = self.current.status_pages.values();
+            let stored = stored.find(|stored| stored.slug.as_str() == page.name());
+            let draft = page.into_draft(self.ctx, stored, &mut nested);
+            self.problems
+                .extend_below(&format!("status_pages[{index}]"), nested);
+            desired.status_pages.push(draft);
+        }
+        for (list, entries, drafts) in [
+            ("silences", wire.silences, &mut desired.silences),
+            ("maintenance", wire.maintenance, &mut desired.maintenance),
+        ] {
+            for (index, entry) in entries.into_iter().enumerate() {
+                let mut nested = Problems::none();
+                drafts.push(silence::definition_from_wire(
+                    entry,
+                    list == "maintenance",
+                    &mut nested,
+                ));
+                self.problems
+                    .extend_below(&format!("{list}[{index}]"), nested);
+            }
+        }
+        desired
+    }
+
+    fn channel(&mut self, path: &str, input: v1::Channel) -> WantedChannel {
+        let stored = self.current.channel_named(&input.name);
+        let stored = stored.map(|stored| &stored.kind);
+        let mut nested = Problems::none();
+        let checker = self.ctx.channel_checker();
+        let sealed = checker.seal(input.kind.as_ref(), stored, &mut nested);
+        super::trust::check_recipients(self.ctx, input.kind.as_ref(), &mut nested);
+        let time_zone = Zone::parse(&input.time_zone, &mut nested);
+        self.problems.extend_below(path, nested);
+        let kind = sealed.map(|(kind, generated_secrets)| {
+            self.generated_secrets
+                .extend(generated_secrets.map(|secret| v1::MadeSecret {
+                    channel: input.name.clone(),
+                    secret,
+                }));
+            kind
+        });
+        WantedChannel {
+            name: input.name,
+            kind,
+            fallback: input.fallback,
+            time_zone,
+        }
+    }
+}
+
+fn problems_to_wire(problems: &Problems) -> Vec<v1::ConfigProblem> {
+    let all = problems.as_slice();
+    let mut wire: Vec<_> = all
+        .iter()
+        .take(PROBLEMS_MAX)
+        .map(|problem| v1::ConfigProblem {
+            field: problem.field.clone(),
+            message: problem.message.clone(),
+            remedy: problem.remedy.clone(),
+        })
+        .collect();
+    if all.len() > PROBLEMS_MAX {
+        wire.push(v1::ConfigProblem {
+            message: format!(
+                "{} not shown",
+                counted(all.len() - PROBLEMS_MAX, "more problem")
+            ),
+            ..v1::ConfigProblem::default()
+        });
+    }
+    wire
+}
+
+fn count(n: usize) -> u32 {
+    u32::try_from(n).unwrap_or(u32::MAX)
+}

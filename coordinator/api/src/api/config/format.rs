@@ -1,0 +1,329 @@
+//! Converts a plan to the steps of a response: the action on each object, and the fields that an
+//! update changes.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use vigilmon_common::decide::all_advice;
+use vigilmon_common::difference::{Field, difference};
+use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::{Logo, StatusPage};
+use vigilmon_common::{dependency, duration, heartbeat, monitor};
+use vigilmon_engine::engine::{Configuration, Object, Plan, Save};
+use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
+use vigilmon_proto::convert::status_page::status_page_to_wire;
+use vigilmon_proto::v1;
+use vigilmon_store::RegionRecord;
+use vigilmon_store::token;
+
+/// The maximum length of an old or new value, in characters.
+const TEXT_MAX: usize = 200;
+/// The limit on all changes in one response, in bytes. Later steps are listed without changes.
+const CHANGES_MAX: usize = 8 * 1024 * 1024;
+/// The placeholder for a secret.
+const HIDDEN: &str = "…";
+const TOKEN_WARNING: &str = "the new ping token invalidates the current ping URL; to keep a rotated \
+                             URL, remove `token` from the configuration";
+
+/// Describes the changes of a plan, with IDs resolved to names.
+pub(super) struct ChangeList {
+    channels: BTreeMap<ChannelId, Name>,
+    watched: HashMap<MonitorId, Name>,
+    remaining_bytes: usize,
+}
+
+impl ChangeList {
+    /// `current` is the configuration that the plan was computed on.
+    pub(super) fn of(current: &Configuration, plan: &Plan) -> Self {
+        let saved = plan.channels.iter().map(|save| &save.now);
+        let all = current.channels.values().chain(saved);
+        Self {
+            channels: all.map(|c| (c.id, c.name.clone())).collect(),
+            watched: current
+                .watched_names()
+                .into_iter()
+                .chain(plan.saved_names())
+                .collect(),
+            remaining_bytes: CHANGES_MAX,
+        }
+    }
+
+    /// One step per created, updated or deleted object.
+    pub(super) fn steps(mut self, plan: &Plan, open: &[Arc<Incident>]) -> Vec<v1::ConfigStep> {
+        let mut steps = Vec::new();
+        for save in &plan.regions {
+            let changes = self.changes(save, Self::region);
+            steps.push(step(Object::Region, &save.now.region, save, changes));
+        }
+        for save in &plan.channels {
+            let mut changes = self.changes(save, Self::channel);
+            let changes_secret = save.former.as_ref().is_some_and(|former| {
+                changes.is_empty() || former.kind.secrets() != save.now.kind.secrets()
+            });
+            if changes_secret {
+                changes.push(v1::ConfigChange {
+                    field: "secret".to_owned(),
+                    from: HIDDEN.to_owned(),
+                    to: HIDDEN.to_owned(),
+                });
+            }
+            let warning = save.former.as_ref().and_then(|former| {
+                former.stranded_alerts_warning(&save.now.kind, open.iter().map(Arc::as_ref))
+            });
+            steps.push(v1::ConfigStep {
+                advice: warning.unwrap_or_default(),
+                ..step(Object::Channel, &save.now.name, save, changes)
+            });
+        }
+        for save in &plan.routes {
+            let changes = self.changes(save, Self::route);
+            steps.push(step(Object::Route, &save.now.name, save, changes));
+        }
+        for save in &plan.monitors {
+            let changes = self.changes(save, |list, monitor| {
+                let mut fields = monitor::fields(&monitor.spec, &|id| list.name(id));
+                fields.push(list.parents(&monitor.spec.depends_on));
+                fields.push(Field::new("paused", monitor.paused.to_string()));
+                fields
+            });
+            let name = &save.now.spec.name;
+            steps.push(v1::ConfigStep {
+                advice: all_advice(&save.now.spec),
+                ..step(Object::Monitor, name, save, changes)
+            });
+        }
+        let removal = |object, name: &Name| v1::ConfigStep {
+            advice: plan
+                .references
+                .warnings
+                .get(name)
+                .cloned()
+                .unwrap_or_default(),
+            ..removal(object, name)
+        };
+        let removed = plan.gone.iter().map(|removed| &removed.spec.name);
+        steps.extend(removed.map(|name| removal(Object::Monitor, name)));
+        for save in &plan.heartbeats {
+            let changes = self.changes(save, |list, heartbeat| {
+                let mut fields = heartbeat::fields(&heartbeat.spec, &|id| list.name(id));
+                fields.push(list.parents(&heartbeat.spec.depends_on));
+                fields.push(Field::new("paused", heartbeat.paused.to_string()));
+                let digest = heartbeat.tokens.first().map(|it| it.digest);
+                fields.push(Field::secret("token", format!("{digest:?}"), HIDDEN));
+                fields
+            });
+            let name = &save.now.spec.name;
+            let mut step = step(Object::Heartbeat, name, save, changes);
+            if save
+                .former
+                .as_ref()
+                .is_some_and(|former| save.now.replaces_token_of(former))
+            {
+                TOKEN_WARNING.clone_into(&mut step.advice);
+            }
+            steps.push(step);
+        }
+        let removed = plan
+            .gone_heartbeats
+            .iter()
+            .map(|removed| &removed.spec.name);
+        steps.extend(removed.map(|name| removal(Object::Heartbeat, name)));
+        for save in &plan.status_pages {
+            let changes = self.changes(save, Self::status_page);
+            steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
+        }
+        for save in &plan.silences {
+            let changes = self.changes(save, Self::silence);
+            steps.push(v1::ConfigStep {
+                object: save.now.kind().to_owned(),
+                ..step(Object::Silence, &save.now.name(), save, changes)
+            });
+        }
+        steps
+    }
+
+    fn changes<T>(
+        &mut self,
+        save: &Save<T>,
+        fields: impl Fn(&Self, &T) -> Vec<Field>,
+    ) -> Vec<v1::ConfigChange> {
+        let Some(former) = save.former.as_ref().filter(|_| self.remaining_bytes > 0) else {
+            return Vec::new();
+        };
+        let changes = difference(&fields(self, former), &fields(self, &save.now));
+        let cut = |text: &str| text.chars().take(TEXT_MAX).collect::<String>();
+        let changes: Vec<_> = changes
+            .into_iter()
+            .map(|change| v1::ConfigChange {
+                field: change.field.to_owned(),
+                from: cut(&change.from),
+                to: cut(&change.to),
+            })
+            .collect();
+        let bytes: usize = changes.iter().map(prost::Message::encoded_len).sum();
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(bytes);
+        changes
+    }
+
+    fn name(&self, id: ChannelId) -> String {
+        self.channels
+            .get(&id)
+            .map_or_else(|| id.to_string(), ToString::to_string)
+    }
+
+    fn parents(&self, parents: &[MonitorId]) -> Field {
+        let names = parents.iter().filter_map(|id| self.watched.get(id));
+        let names: Vec<&str> = names.map(Name::as_str).collect();
+        Field::new(dependency::FIELD, names.join(","))
+    }
+
+    fn region(&self, region: &RegionRecord) -> Vec<Field> {
+        let name = region.display_name.clone().unwrap_or_default();
+        vec![Field::new("display_name", name)]
+    }
+
+    fn channel(&self, channel: &Channel) -> Vec<Field> {
+        let wire = channel_to_wire(channel, "", &|id| self.channels.get(&id).cloned());
+        let service = wire.kind.as_ref().and_then(service_from_wire);
+        let settings = service
+            .into_iter()
+            .flat_map(|it| it.settings)
+            .filter(|(_, value)| value != HIDDEN);
+        let mut settings: Vec<String> = settings
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
+        if let Some(v1::channel::Kind::Webhook(hook)) = &wire.kind {
+            settings.extend(
+                hook.headers
+                    .iter()
+                    .map(|it| format!("{}: {}", it.name, it.value)),
+            );
+            settings.extend((!hook.template.is_empty()).then(|| "custom template".to_owned()));
+        }
+        settings.sort();
+        vec![
+            Field::new("kind", channel.kind.as_str()),
+            Field::new("target", wire.target),
+            Field::new("settings", settings.join(", ")),
+            Field::new("fallback", wire.fallback),
+            Field::new("tz", wire.time_zone),
+        ]
+    }
+
+    fn status_page(&self, page: &StatusPage) -> Vec<Field> {
+        let wire = status_page_to_wire(page, "", &|id| self.watched.get(&id).cloned());
+        // The digest distinguishes different images.
+        let describe_logo = |logo: &Logo| {
+            let digest = token::digest(&wire.logo);
+            let digest: String = digest[..4].iter().map(|b| format!("{b:02x}")).collect();
+            format!("{} {digest}", logo.kind.media_type())
+        };
+        vec![
+            Field::new("title", wire.title.clone()),
+            Field::new("monitors", wire.monitors.join(", ")),
+            Field::new(
+                "logo",
+                page.logo.as_ref().map(describe_logo).unwrap_or_default(),
+            ),
+            Field::new("accent", wire.accent.clone()),
+            Field::new("language", page.language.as_str()),
+            Field::new("host", wire.host.clone()),
+            match &page.password {
+                Some(hash) => Field::secret("password", hash.expose(), HIDDEN),
+                None => Field::new("password", ""),
+            },
+            Field::new(
+                "subscriptions",
+                if page.subscriptions { "on" } else { "off" },
+            ),
+            Field::new("notify_after", duration::format(page.notify_after)),
+        ]
+    }
+
+    fn silence(&self, silence: &Silence) -> Vec<Field> {
+        let list = |words: Vec<String>| words.join(",");
+        let monitors = silence.monitors.iter().map(ToString::to_string);
+        let labels = silence.labels.iter().map(|(k, v)| format!("{k}={v}"));
+        let severity = silence.severity.iter().map(ToString::to_string);
+        let channels = silence.channels.iter().map(|id| self.name(*id));
+        let schedule = silence.schedule_draft();
+        vec![
+            Field::new("type", silence.kind()),
+            Field::new("state", silence.ended_at.map_or("scheduled", |_| "ended")),
+            Field::new("monitor", list(monitors.collect())),
+            Field::new("labels", list(labels.collect())),
+            Field::new("severity", list(severity.collect())),
+            Field::new("channel", list(channels.collect())),
+            Field::new("at", schedule.at),
+            Field::new("every", schedule.every),
+            Field::new("cron", schedule.cron),
+            Field::new(
+                "for",
+                schedule.span.map(duration::format).unwrap_or_default(),
+            ),
+            Field::new("until", schedule.until),
+            Field::new("tz", schedule.time_zone),
+            Field::new("reason", silence.reason.clone()),
+            Field::new("announce", silence.announcement.clone()),
+        ]
+    }
+
+    fn route(&self, route: &Route) -> Vec<Field> {
+        let wire = route_to_wire(route, "", &|id| self.channels.get(&id).cloned());
+        let list = |words: Vec<String>| words.join(",");
+        let severity = route.severity.iter().map(ToString::to_string).collect();
+        let scope = route.scopes.iter().map(ToString::to_string).collect();
+        let labels = route.labels.iter().map(|(k, v)| format!("{k}={v}"));
+        let then = route.then.iter().zip(&wire.then);
+        let then = then.map(|(step, wire)| {
+            let after = duration::format(step.after);
+            format!("{after}={}", wire.to.join(","))
+        });
+        vec![
+            Field::new("match.severity", list(severity)),
+            Field::new("match.labels", list(labels.collect())),
+            Field::new("match.monitor", list(wire.monitors)),
+            Field::new("match.event", list(wire.events)),
+            Field::new("match.scope", list(scope)),
+            Field::new("to", list(wire.to)),
+            Field::new("then", then.collect::<Vec<_>>().join("; ")),
+            Field::new(
+                "remind",
+                route.remind.map(duration::format).unwrap_or_default(),
+            ),
+        ]
+    }
+}
+
+fn step<T>(
+    object: Object,
+    name: &impl ToString,
+    save: &Save<T>,
+    changes: Vec<v1::ConfigChange>,
+) -> v1::ConfigStep {
+    let action = if save.former.is_some() {
+        v1::ConfigAction::Update
+    } else {
+        v1::ConfigAction::Create
+    };
+    v1::ConfigStep {
+        action: action.into(),
+        object: object.as_str().to_owned(),
+        name: name.to_string(),
+        changes,
+        advice: String::new(),
+    }
+}
+
+fn removal(object: Object, name: &Name) -> v1::ConfigStep {
+    v1::ConfigStep {
+        action: v1::ConfigAction::Delete.into(),
+        object: object.as_str().to_owned(),
+        name: name.to_string(),
+        ..Default::default()
+    }
+}

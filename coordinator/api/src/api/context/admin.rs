@@ -1,0 +1,108 @@
+//! The operations of the admin and operator contexts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::account::{Account, Email, Member, MemberRole};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Project;
+use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{
+    AgentView, CommandError, NewApiToken, NewInvitation, ProjectSummary, RegionSettings,
+    StalledPage,
+};
+use vigilmon_store::{
+    AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
+};
+
+use super::{Admin, Operator};
+use crate::api::{ApiError, Result, Surroundings};
+use crate::web_sessions::Permissions;
+
+impl Admin {
+    pub(in crate::api) fn surroundings(&self) -> &Surroundings {
+        &self.api().surroundings
+    }
+
+    /// Audit entries, newest first.
+    pub(in crate::api) async fn audit(
+        &self,
+        before: (Time, PendingId),
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>> {
+        let (engine, project) = (self.engine(), self.project_settings().id);
+        // Otherwise, each page would decode all pending records of a large commit.
+        engine.stores().settle().await?;
+        Ok(engine.stores().audit_in(project, before, limit).await?)
+    }
+
+    /// Creates a sign-in link to the selected project that is tied to the caller's token, and returns
+    /// its secret.
+    pub(in crate::api) fn sign_in_link(&self, role: Role, now: Time) -> Result<String> {
+        let token = self.token().ok_or_else(|| ApiError::Denied {
+            message: "only an API token can create a sign-in link".to_owned(),
+            hint: "invite a member instead",
+        })?;
+        let permissions = Permissions::of(token, role).in_project(self.project.id);
+        tracing::info!(token = %token.id, role = role.as_str(), "sign-in link created");
+        Ok(self.api().web_sessions.link(permissions, now))
+    }
+
+    delegate! {
+        pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
+        pub fn removal_warnings(email: &Email) -> Vec<String>;
+    }
+
+    commands! {
+        create_region_with(region: Region, settings: RegionSettings) -> RegionRecord;
+        change_region(region: Region, settings: RegionSettings) -> RegionRecord;
+        remove_region(region: Region) -> ();
+        revoke_agent(reference: &str) -> Box<AgentView>;
+        create_agent_token_for(
+            region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
+        ) -> (AgentTokenRecord, String);
+        revoke_agent_token(reference: &str) -> AgentTokenRecord;
+        create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
+        revoke_api_token(reference: &str) -> ApiTokenRecord;
+        invite_member(invitation: NewInvitation) -> (String, Time);
+        set_member_role(email: Email, role: MemberRole, by_operator: bool) -> Member;
+        remove_member(email: Email, by_operator: bool) -> ();
+        audit_secret_export() -> ();
+    }
+}
+
+impl Operator {
+    pub(in crate::api) async fn create_project(&self, project: Project) -> Result<Arc<Project>> {
+        // The audit entry belongs to `default`, whichever project is selected.
+        Ok(self
+            .api()
+            .engine
+            .create_project(self.actor(), project)
+            .await?)
+    }
+
+    commands! {
+        update_project(edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static) -> ();
+        remove_project(force: bool) -> ();
+    }
+
+    delegate! {
+        pub(in crate::api) fn stores() -> &Stores;
+        pub(in crate::api) fn stalled_pages(has_smtp: bool) -> Vec<StalledPage>;
+        pub(in crate::api) fn other_projects() -> Vec<ProjectSummary>;
+        pub(in crate::api) fn accounts_after(address: &str, limit: usize) -> Vec<Arc<Account>>;
+        pub(in crate::api) fn memberships(email: &Email) -> Vec<(Arc<Project>, MemberRole)>;
+        pub(in crate::api) fn account_removal_warnings(email: &Email) -> Vec<String>;
+    }
+
+    commands! {
+        reset_account(email: Email) -> (String, Time);
+        remove_account(email: Email) -> ();
+    }
+
+    delegate! {
+        pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
+        pub(in crate::api) async fn checkpoint_uptime() -> Result<(), CommandError>;
+    }
+}

@@ -1,0 +1,110 @@
+//! The operations of the editor context: changing resources and using secrets.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use vigilmon_common::account::Email;
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
+use vigilmon_common::id::{IncidentId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::monitor::draft::MonitorDraft;
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
+use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::status_page::{Post, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_engine::channels::Checker;
+use vigilmon_engine::demo::DemoSite;
+use vigilmon_engine::engine::{
+    CheckRow, CheckTarget, CommandError, Configuration, Plan, Throttled, Wanted,
+};
+use vigilmon_store::secret::SecretKey;
+use vigilmon_store::{DeliveryRecord, PingKeyRecord};
+
+use super::Editor;
+use crate::api::Result;
+
+impl Editor {
+    pub(in crate::api) fn secret_key(&self) -> &SecretKey {
+        &self.api().key
+    }
+
+    pub(in crate::api) fn channel_checker(&self) -> Arc<Checker> {
+        let mut checker = Arc::clone(&self.api().channels);
+        if !self.is_trusted() {
+            Arc::make_mut(&mut checker).addresses = AddressPolicy::public_only();
+        }
+        checker
+    }
+
+    pub(in crate::api) fn demo_site(&self) -> Option<&DemoSite> {
+        self.api().demo.as_ref()
+    }
+
+    delegate! {
+        pub(in crate::api) fn check(target: CheckTarget) -> Result<(usize, mpsc::Receiver<CheckRow>), CommandError>;
+        pub(in crate::api) fn admit_on_demand() -> Result<(), Throttled>;
+        pub(in crate::api) fn is_member(address: &str) -> bool;
+        pub(in crate::api) fn check_replacement(draft: &MonitorDraft, replaces: Option<&Name>) -> Result<MonitorSpec, Problems>;
+        pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
+        pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
+        pub(in crate::api) fn plan(
+            on: &Configuration, wanted: &Wanted, problems: Problems, new_token: &dyn Fn() -> PingToken
+        ) -> Result<Plan, Problems>;
+    }
+
+    commands! {
+        add_monitor(draft: MonitorDraft, paused: bool) -> Arc<Monitor>;
+        change_monitor(
+            reference: &str,
+            etag: Option<u64>,
+            edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
+            paused: Option<bool>
+        ) -> Arc<Monitor>;
+        pause_monitor(reference: &str, paused: bool) -> Arc<Monitor>;
+        remove_monitor(reference: &str, etag: Option<u64>) -> ();
+
+        add_heartbeat(draft: HeartbeatDraft, token: PingToken, paused: bool) -> Arc<Heartbeat>;
+        change_heartbeat(
+            reference: &str,
+            etag: Option<u64>,
+            edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
+            paused: Option<bool>,
+            token: Option<PingToken>
+        ) -> Arc<Heartbeat>;
+        pause_heartbeat(reference: &str, paused: bool) -> Arc<Heartbeat>;
+        remove_heartbeat(reference: &str, etag: Option<u64>) -> ();
+        rotate_ping_token(reference: &str, token: PingToken, overlap: Option<Duration>) -> Arc<Heartbeat>;
+        first_ping_key(key: PingKeyRecord) -> PingKeyRecord;
+        set_ping_key(key: PingKeyRecord) -> ();
+
+        acknowledge(id: IncidentId, note: String) -> Incident;
+        resolve(id: IncidentId, force: bool) -> Incident;
+        comment(id: IncidentId, text: String) -> Incident;
+
+        create_channel(name: Name, kind: ChannelKind, options: ChannelOptions) -> Channel;
+        update_channel(
+            reference: &str, name: Option<Name>, kind: Option<ChannelKind>, options: ChannelOptions, etag: Option<u64>
+        ) -> Channel;
+        remove_channel(reference: &str) -> ();
+        test_channel(reference: &str) -> String;
+        resend_delivery(reference: &str, record: DeliveryRecord) -> u64;
+
+        save_route(draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>) -> Route;
+        remove_route(reference: &str) -> ();
+        create_silence(draft: SilenceDraft) -> Silence;
+        remove_silence(reference: String) -> Silence;
+
+        save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
+        remove_status_page(reference: &str, etag: Option<u64>) -> ();
+        post(reference: &str, status: PostStatus, text: String) -> Post;
+        remove_post(reference: &str, number: u64) -> ();
+        remove_subscriber(reference: &str, email: Email) -> ();
+
+        apply(plan: Plan) -> ();
+    }
+}

@@ -1,0 +1,71 @@
+//! The part of the directory that servers can read. It has no API tokens, agent tokens or ping key.
+//! Monitors and channels include their secrets, which callers must mask.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, RwLockReadGuard};
+
+use vigilmon_common::dependency::Graph;
+use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::references::{Edit, Updates};
+use vigilmon_common::session::assignment::Reject;
+use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{AgentView, Catalog, Directory, PublicPage};
+use vigilmon_store::RegionRecord;
+
+/// A project's resources. This holds the directory's read lock, which most methods of a context also
+/// take, so drop it before calling them or awaiting.
+pub struct Resources<'a>(pub(super) RwLockReadGuard<'a, Directory>);
+
+impl Resources<'_> {
+    /// The target of `delegate!`.
+    fn engine(&self) -> &Directory {
+        &self.0
+    }
+
+    delegate! {
+        pub(crate) fn monitor(reference: &str) -> Option<&Arc<Monitor>>;
+        pub fn monitor_by_id(id: MonitorId) -> Option<&Arc<Monitor>>;
+        pub fn monitors() -> impl Iterator<Item = &Arc<Monitor>>;
+        pub fn suggested_labels() -> &[String];
+        pub fn catalog() -> Arc<Catalog>;
+        pub fn heartbeat_by_id(id: MonitorId) -> Option<&Arc<Heartbeat>>;
+        pub fn heartbeats() -> impl Iterator<Item = &Arc<Heartbeat>>;
+        pub fn watched_name(id: MonitorId) -> Option<Name>;
+        pub fn find_watched(reference: &str) -> Option<(MonitorId, Name)>;
+        pub fn names_of(ids: &[MonitorId]) -> Vec<String>;
+        pub fn dependencies() -> &Arc<Graph>;
+        pub fn missing_monitors(matcher: &[Name]) -> Vec<String>;
+        pub fn can_match(matcher: &[Name]) -> bool;
+        pub fn follow(edit: &Edit, now: Time) -> Updates;
+        pub fn channels() -> &BTreeMap<ChannelId, Channel>;
+        pub fn channel_names() -> BTreeMap<Name, ChannelId>;
+        pub fn users_of_channel(id: ChannelId) -> Vec<String>;
+        pub fn routes() -> &BTreeMap<RouteId, Route>;
+        pub fn status_pages() -> &BTreeMap<StatusPageId, Arc<PublicPage>>;
+        pub fn regions() -> &BTreeMap<Region, RegionRecord>;
+        pub fn usable_region_ids() -> Vec<Region>;
+        pub fn shared_region_ids() -> Vec<Region>;
+        pub fn capacity_warning(region: &Region, growth: isize) -> Option<String>;
+        pub fn agent_name(id: AgentId) -> Option<Name>;
+        pub fn display_name(region: &Region) -> String;
+        pub fn agents() -> &BTreeMap<AgentId, AgentView>;
+    }
+
+    pub fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {
+        self.0.rejected_by(agent)
+    }
+
+    pub fn has_ping_key(&self) -> bool {
+        self.0.ping_key().is_some()
+    }
+
+    /// A project without resources, for the tests of pages. Each call leaks a directory.
+    pub fn empty() -> Self {
+        let directory = Box::leak(Box::<std::sync::RwLock<Directory>>::default());
+        Self(directory.read().expect("a new lock is not poisoned"))
+    }
+}

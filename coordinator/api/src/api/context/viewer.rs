@@ -1,0 +1,194 @@
+//! The read operations that every role has in the selected project.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::{Arc, RwLockReadGuard};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+use vigilmon_common::cluster::Listed;
+use vigilmon_common::decide::View;
+use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, StatusPageId};
+use vigilmon_common::incident::{Incident, IncidentFilter};
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::delivery::EXPIRY;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::project::quota::Usage;
+use vigilmon_common::response_times::{Points, SteppedSpan};
+use vigilmon_common::simulation::Report;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Span, Uptime};
+use vigilmon_engine::engine::{
+    CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
+    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, Standing,
+    StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+};
+use vigilmon_store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
+
+use super::{Resources, Viewer};
+use crate::api::{Object, Result, not_found};
+
+impl Viewer {
+    pub fn resources(&self) -> Resources<'_> {
+        Resources(self.directory())
+    }
+
+    /// Drop the guard before awaiting or taking another one.
+    pub(in crate::api) fn directory(&self) -> RwLockReadGuard<'_, Directory> {
+        self.engine().directory().read()
+    }
+
+    /// Fails once the selected project has been removed, even if its name is in use again.
+    pub(in crate::api) fn require_project(&self) -> Result<()> {
+        match self.engine().is_removed() {
+            true => Err(not_found(Object::Project, self.project())),
+            false => Ok(()),
+        }
+    }
+
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.project.trusted
+    }
+
+    pub fn channel_name(&self, id: ChannelId) -> Option<Name> {
+        Some(self.directory().channels().get(&id)?.name.clone())
+    }
+
+    delegate! {
+        pub fn monitor(reference: &str) -> Result<Arc<Monitor>, CommandError>;
+        pub fn heartbeat(reference: &str) -> Result<Arc<Heartbeat>, CommandError>;
+        pub fn status_page(reference: &str) -> Result<Arc<PublicPage>, CommandError>;
+        pub fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
+        pub fn routing() -> Arc<Routing>;
+        pub fn effective_routing() -> Routing;
+        pub fn effective_channel(channel: Channel) -> Channel;
+        pub fn statuses() -> &MonitorStatuses;
+        pub fn readings() -> &MonitorReadings;
+        pub fn heartbeat_statuses() -> &HeartbeatStatuses;
+        pub fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
+        pub fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
+        pub fn recent_uptime(of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime>;
+        pub fn open_stream() -> Result<StreamPermit, Throttled>;
+        pub fn usage() -> Usage;
+        pub fn changes() -> watch::Receiver<u64>;
+        pub(in crate::api) fn incident(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
+        pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;
+        pub(in crate::api) fn watched_after(name: &str, limit: usize) -> Vec<Watched>;
+        pub(in crate::api) fn configuration() -> Configuration;
+        pub(in crate::api) fn epoch() -> Epoch;
+        pub(in crate::api) fn mailing_status(page: StatusPageId) -> Option<MailingStatus>;
+    }
+
+    delegate! {
+        pub async fn view(monitor: MonitorId) -> Result<View, CommandError>;
+        pub async fn views(of: Option<&[MonitorId]>) -> Result<HashMap<MonitorId, View>, CommandError>;
+        pub async fn recent_history(of: &[MonitorId]) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError>;
+        pub async fn heartbeat_views(of: Option<Vec<MonitorId>>)
+            -> Result<HashMap<MonitorId, heartbeat::View>, CommandError>;
+        pub async fn pings(heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, CommandError>;
+        pub async fn ping_body(heartbeat: MonitorId, number: u64) -> Result<Option<Bytes>, CommandError>;
+        pub async fn incidents_behind(
+            monitor: Option<MonitorId>, place: Option<IncidentPlace>, only_open: bool, limit: usize
+        ) -> Result<Vec<Arc<Incident>>, CommandError>;
+        pub async fn find_incidents(
+            filter: &IncidentFilter, place: Option<IncidentPlace>, limit: usize
+        ) -> Result<Vec<Arc<Incident>>, CommandError>;
+        pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
+        pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
+        pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn uptime_page(of: &[Watched], span: Span, is_continued: bool) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn admit_simulation() -> Result<SimulationPermit, Throttled>;
+        pub(in crate::api) async fn simulate_policy(
+            permit: SimulationPermit, monitor: &Monitor, proposed: MonitorSpec, period: Span
+        ) -> Result<Report, CommandError>;
+        pub(in crate::api) async fn watch(cursor: Option<PendingId>) -> Result<Watcher, WatchError>;
+    }
+
+    /// A monitor's results that started in `from..to`, newest first.
+    pub async fn results(
+        &self,
+        monitor: &Monitor,
+        region: Option<Region>,
+        (from, to): (Time, Time),
+        limit: usize,
+    ) -> Result<Vec<RegionResult>> {
+        let query = ResultQuery {
+            monitor: monitor.id,
+            region,
+            from,
+            to,
+            limit,
+        };
+        Ok(self.engine().stores().history.results(&query).await?)
+    }
+
+    pub async fn response_times(&self, monitor: &Monitor, span: SteppedSpan) -> Result<Points> {
+        let history = &self.engine().stores().history;
+        Ok(history.response_times(monitor.id, span).await?)
+    }
+
+    /// A channel's notifications that are still in the outbox.
+    pub(in crate::api) async fn pending_deliveries(
+        &self,
+        channel: &Channel,
+    ) -> Result<Vec<Waiting>> {
+        Ok(self.engine().waiting_for(channel.id).await?)
+    }
+
+    /// A channel's delivery attempts, newest first.
+    pub async fn deliveries(
+        &self,
+        channel: &Channel,
+        before: DeliveryPlace,
+        limit: usize,
+    ) -> Result<Vec<DeliveryRecord>> {
+        let stores = self.engine().stores();
+        // Attempts are committed with the outbox and move to the history from there.
+        stores.settle().await?;
+        Ok(stores.history.deliveries(channel.id, before, limit).await?)
+    }
+
+    /// An incident's delivery attempts, newest first. Searches `limit` attempts of each channel.
+    pub async fn incident_deliveries(
+        &self,
+        incident: &Incident,
+        limit: usize,
+    ) -> Result<Vec<DeliveryRecord>> {
+        let stores = self.engine().stores();
+        stores.settle().await?;
+        let channels: Vec<ChannelId> = self.directory().channels().keys().copied().collect();
+        // All of its notifications have expired by then.
+        let end = incident.resolved_at.map(|at| at + EXPIRY * 2);
+        let before = DeliveryPlace {
+            at: end.unwrap_or(Time::FAR_FUTURE),
+            ..DeliveryPlace::END
+        };
+        let mut found = Vec::new();
+        for channel in channels {
+            let attempts = stores.history.deliveries(channel, before, limit).await?;
+            found.extend(
+                attempts
+                    .into_iter()
+                    .filter(|it| it.incident == Some(incident.id)),
+            );
+        }
+        found.sort_by_key(|it| Reverse((it.at, it.attempt)));
+        Ok(found)
+    }
+
+    /// The cursor in front of the oldest retained event.
+    pub(in crate::api) async fn oldest_cursor(&self) -> Result<PendingId> {
+        let history = &self.engine().stores().history;
+        Ok(history
+            .events_dropped_in(self.project_settings().id)
+            .await?)
+    }
+
+    pub(in crate::api) async fn coordinators(&self) -> Result<Vec<Listed>> {
+        self.api().surroundings.coordinators().await
+    }
+}

@@ -1,0 +1,109 @@
+//! The checks of `vigilmon doctor`: one finding per problem, with its fix.
+
+use vigilmon_common::plural::counted;
+use vigilmon_proto::convert::timestamp;
+use vigilmon_proto::v1::{self, Finding, FindingLevel};
+
+use super::{ApiError, Operator, Result};
+use crate::disk_space::DiskSpace;
+
+mod alerting;
+mod fleet;
+mod host;
+mod incidents;
+mod mailings;
+mod projects;
+
+/// The maximum number of findings per check.
+const FINDINGS_MAX: usize = 50;
+
+pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseResponse> {
+    let (now, stores, surroundings) = (ctx.now(), ctx.stores(), ctx.surroundings());
+    // A store failure is reported below.
+    let outbox = stores.state.rows().await.unwrap_or_default();
+    let (configuration, routing) = (ctx.configuration(), ctx.effective_routing());
+    let others = ctx.other_projects();
+    let mut findings = Vec::new();
+    let monitors = {
+        let directory = ctx.directory();
+        findings.extend(fleet::regions(&directory, &others));
+        findings.extend(fleet::agents(&directory, now));
+        findings.extend(fleet::capacity(&directory));
+        findings.extend(fleet::agent_tokens(&directory, now));
+        findings.extend(fleet::duplicates(&directory, now));
+        findings.extend(alerting::channels(&routing, &outbox));
+        findings.extend(alerting::links(&directory, ctx.public_url()));
+        findings.extend(alerting::status_pages(&directory));
+        findings.extend(alerting::routes(&directory));
+        directory.monitors().count()
+    };
+    findings.extend(alerting::alarms(&configuration));
+    findings.extend(alerting::silences(&routing, &ctx.directory(), now));
+    findings.extend(host::mail(surroundings).await);
+    findings.extend(mailings::stalled(ctx));
+    findings.extend(host::coordinators(surroundings).await?);
+    let (Ok(state), Ok(history)) = (stores.state.size().await, stores.history.size().await) else {
+        let closed = ApiError::Unavailable("the stores are closed".to_owned());
+        return Err(stores.failure().map_or(closed, ApiError::from));
+    };
+    let disk = surroundings.data.as_deref();
+    let disk = disk.and_then(|directory| DiskSpace::measure(directory).ok());
+    findings.push(host::store(
+        state + history,
+        disk,
+        surroundings.min_free_space,
+    ));
+    let open = ctx.incidents(true);
+    findings.extend(incidents::monitors(&open, monitors));
+    findings.extend(incidents::incidents(&open, now));
+    findings.extend(incidents::resolved_while_down(ctx));
+    findings.extend(projects::system_incidents(&others));
+    Ok(v1::DiagnoseResponse {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        time: Some(timestamp(ctx.now())),
+        findings,
+    })
+}
+
+fn finding(check: &str, level: FindingLevel, text: String, remedy: &str) -> Finding {
+    Finding {
+        check: check.to_owned(),
+        level: level.into(),
+        text,
+        remedy: remedy.to_owned(),
+    }
+}
+
+/// The findings, or one with the text `ok` if there are none.
+fn or_ok(check: &str, mut found: Vec<Finding>, ok: String) -> Vec<Finding> {
+    if found.is_empty() {
+        found.push(finding(check, FindingLevel::Ok, ok, ""));
+    }
+    if found.len() > FINDINGS_MAX {
+        let omitted = found.split_off(FINDINGS_MAX);
+        let fails = omitted.iter().any(|one| one.level() == FindingLevel::Fail);
+        let level = if fails {
+            FindingLevel::Fail
+        } else {
+            FindingLevel::Warn
+        };
+        let text = format!("{} not shown", counted(omitted.len(), "more finding"));
+        found.push(finding(check, level, text, ""));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn omitted_findings_are_counted_and_keep_their_level() {
+        let one = |level| finding("agents", level, String::new(), "");
+        let mut all = vec![one(FindingLevel::Warn); FINDINGS_MAX + 1];
+        all.push(one(FindingLevel::Fail));
+        let last = or_ok("agents", all, String::new()).pop().unwrap();
+        assert_eq!(last.text, "2 more findings not shown");
+        assert_eq!(last.level(), FindingLevel::Fail);
+    }
+}

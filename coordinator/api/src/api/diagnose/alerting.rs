@@ -1,0 +1,158 @@
+//! Findings about channels, routes, silences and status pages.
+
+use std::collections::BTreeMap;
+
+use url::{Host, Url};
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::{Row, RowState};
+use vigilmon_common::plural::counted;
+use vigilmon_common::shell::shell_word;
+use vigilmon_common::silence;
+use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{Configuration, Directory};
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{FINDINGS_MAX, finding, or_ok};
+
+/// The maximum number of unrouted monitors with their own finding. The rest are counted.
+const UNROUTED_MAX: usize = 10;
+
+pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
+    let all = &routing.channels;
+    if all.is_empty() {
+        let remedy = "add one with `vigilmon channel add`";
+        let text = "there are no channels, so no notifications are sent".to_owned();
+        return vec![finding("channels", FindingLevel::Warn, text, remedy)];
+    }
+    let disabled = all.values().filter_map(|channel| {
+        let reason = channel.disabled.as_ref()?;
+        let text = format!("{} is disabled: {reason}", channel.name);
+        let remedy = "fix the cause, then enable it with `vigilmon channel edit`";
+        Some(finding("channels", FindingLevel::Fail, text, remedy))
+    });
+    let failed = outbox
+        .iter()
+        .filter(|row| row.state == RowState::Pending && row.first_failed_at.is_some());
+    let mut retries: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
+    for row in failed {
+        retries.entry(row.channel).or_default().push(row);
+    }
+    let failing = retries.iter().filter_map(|(id, rows)| {
+        let name = &all.get(id)?.name;
+        let count = counted(rows.len(), "undelivered notification");
+        let text = format!("{name} has {count}: {}", rows.last()?.last_error);
+        let remedy = format!("run `vigilmon channel deliveries {name}`");
+        Some(finding("channels", FindingLevel::Warn, text, &remedy))
+    });
+    or_ok(
+        "channels",
+        disabled.chain(failing).collect(),
+        format!("{}, none disabled", counted(all.len(), "channel")),
+    )
+}
+
+/// Warns about a loopback public URL, because people read notifications on other devices.
+pub(super) fn links(directory: &Directory, public_url: &str) -> Option<Finding> {
+    let is_loopback = match Url::parse(public_url).ok()?.host()? {
+        Host::Domain(name) => name == "localhost",
+        Host::Ipv4(ip) => ip.is_loopback(),
+        Host::Ipv6(ip) => ip.is_loopback(),
+    };
+    let reaches_people = directory
+        .channels()
+        .values()
+        .any(|it| it.kind.uses_digests());
+    let text =
+        format!("links in notifications point to {public_url}, which other devices cannot reach");
+    let remedy = "set --public-url to the URL at which users reach the coordinator";
+    (is_loopback && reaches_people).then(|| finding("links", FindingLevel::Warn, text, remedy))
+}
+
+/// Pages whose monitors and heartbeats were all removed.
+pub(super) fn status_pages(directory: &Directory) -> Vec<Finding> {
+    let all = directory.status_pages();
+    if all.is_empty() {
+        return Vec::new();
+    }
+    let pages = all.values().map(|one| &one.page);
+    let empty = pages.filter(|page| page.entries.is_empty()).map(|page| {
+        let text = format!("status page {} has no monitors left", page.slug);
+        let remedy = format!(
+            "run `vigilmon status-page edit {} --monitors NAME`, or remove the page",
+            page.slug
+        );
+        finding("pages", FindingLevel::Warn, text, &remedy)
+    });
+    let ok_text = format!("{}, none empty", counted(all.len(), "status page"));
+    or_ok("pages", empty.collect(), ok_text)
+}
+
+/// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
+pub(super) fn alarms(configuration: &Configuration) -> Vec<Finding> {
+    if configuration.channels.is_empty() {
+        return Vec::new();
+    }
+    let unrouted = configuration.unheard();
+    let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
+    let names = unrouted.names.iter().take(UNROUTED_MAX);
+    let mut found: Vec<_> = names
+        .map(|name| warn(format!("no channel is notified when {name} fails")))
+        .collect();
+    let more = unrouted.names.len() - found.len();
+    if more > 0 {
+        let others = match more {
+            1 => "1 other fails".to_owned(),
+            more => format!("{more} others fail"),
+        };
+        found.push(warn(format!("no channel is notified when {others}")));
+    }
+    // All findings share the remedy, so only the last one includes it.
+    if let Some(last) = found.last_mut() {
+        unrouted.remedy.clone_into(&mut last.remedy);
+    }
+    for (text, remedy) in configuration.gaps().problems() {
+        found.push(finding("alarms", FindingLevel::Warn, text, remedy));
+    }
+    let monitors = counted(configuration.monitors.len(), "monitor");
+    let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
+    let ok_text = format!("{monitors} and {heartbeats}, none unrouted");
+    or_ok("alarms", found, ok_text)
+}
+
+/// Routes whose monitors and heartbeats were all removed.
+pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
+    let all = directory.routes().values();
+    let found = all
+        .filter(|route| !directory.can_match(&route.monitors))
+        .map(|route| {
+            let removed = abbreviated(route.monitors.iter().map(Name::as_str));
+            let text = format!(
+                "route {} matches nothing after the removal of {removed}",
+                route.name
+            );
+            let remedy = "specify other monitors with `vigilmon route edit`, or remove the route";
+            finding("routes", FindingLevel::Warn, text, remedy)
+        });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Active silences and maintenance windows, except those whose monitors were all removed.
+pub(super) fn silences(routing: &Routing, directory: &Directory, now: Time) -> Vec<Finding> {
+    let found = silence::active(routing, now)
+        .into_iter()
+        .filter(|(silence, _)| directory.can_match(&silence.monitors))
+        .map(|(silence, until)| {
+            let until = until.to_rfc3339();
+            let until = until.get(..16).unwrap_or(&until).replace('T', " ");
+            let text = format!(
+                "{silence} holds {} until {until} UTC",
+                silence.scope(routing)
+            );
+            let (kind, name) = (silence.kind(), shell_word(&silence.name()));
+            let remedy = format!("to remove it, run `vigilmon {kind} remove {name}`");
+            finding("silences", FindingLevel::Warn, text, &remedy)
+        });
+    or_ok("silences", found.collect(), "none active".to_owned())
+}

@@ -1,0 +1,292 @@
+//! Findings about regions, agents and their tokens.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vigilmon_common::fleet::capacity::Level;
+use vigilmon_common::fleet::{outdated, overload};
+use vigilmon_common::id::TokenId;
+use vigilmon_common::name::Region;
+use vigilmon_common::outcome::{Reason, ReasonCode};
+use vigilmon_common::plural::counted;
+use vigilmon_common::session::agent::MONITORS_MAX;
+use vigilmon_common::session::assignment::RejectWhy;
+use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{AgentView, Directory, ProjectSummary};
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{FINDINGS_MAX, finding, or_ok};
+
+/// The remedy for a disconnected agent. The systemd unit has the same name in every package.
+const RESTART_REMEDY: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
+     (`journalctl -u vigilmon-agent`)";
+/// How long before an agent token expires `doctor` starts to warn.
+const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
+
+/// The regions of `default`, with the monitors of all projects.
+pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<Finding> {
+    let mut monitor_counts: BTreeMap<&Region, usize> = BTreeMap::new();
+    for monitor in directory.monitors().filter(|m| !m.paused) {
+        for region in &monitor.spec.regions {
+            *monitor_counts.entry(region).or_default() += 1;
+        }
+    }
+    let shared = others.iter().flat_map(|project| &project.shared_regions);
+    for (region, count) in shared.filter(|(_, count)| **count > 0) {
+        *monitor_counts.entry(region).or_default() += count;
+    }
+    let empty = monitor_counts
+        .iter()
+        .filter(|(region, _)| directory.connected_agent(region).is_none());
+    let empty = empty.map(|(region, count)| {
+        let agents = directory.agents().values().map(|agent| &agent.record);
+        let mut disconnected =
+            agents.filter(|agent| agent.region == **region && agent.revoked_at.is_none());
+        let (text, remedy) = match disconnected.next() {
+            Some(agent) => (
+                format!("{region} has lost its agent {}", agent.name),
+                RESTART_REMEDY.to_owned(),
+            ),
+            None => (
+                format!("{region} has no agent"),
+                format!(
+                    "run `vigilmon agent token add --region {region} --join` and start an agent \
+                     with the token"
+                ),
+            ),
+        };
+        let count = counted(*count, "monitor");
+        let text = format!("{text}; {count} assigned to it");
+        finding("regions", FindingLevel::Fail, text, &remedy)
+    });
+    let all = directory.regions();
+    let without = all
+        .keys()
+        .filter(|region| directory.connected_agent(region).is_none());
+    let count = counted(all.len(), "region");
+    let ok_text = match without.count() {
+        0 => format!("{count}, no missing agents"),
+        idle => format!("{count}, {idle} unused and without an agent"),
+    };
+    or_ok(
+        "regions",
+        empty.chain(idle_regions(directory, others)).collect(),
+        ok_text,
+    )
+}
+
+pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
+    let active = directory.agents().values();
+    let active: Vec<_> = active
+        .filter(|agent| agent.record.revoked_at.is_none())
+        .collect();
+    if active.is_empty() {
+        let region = directory.regions().keys().next();
+        let region = region.map_or("REGION", Region::as_str);
+        let text = "there are no agents, so no checks are running".to_owned();
+        let remedy = format!(
+            "create a token with `vigilmon agent token add --region {region} --join` and start an \
+             agent with it"
+        );
+        return vec![finding("agents", FindingLevel::Warn, text, &remedy)];
+    }
+    let found = active
+        .iter()
+        .flat_map(|agent| agent_findings(directory, agent, now))
+        .collect();
+    or_ok(
+        "agents",
+        found,
+        format!("{}, none disconnected", counted(active.len(), "agent")),
+    )
+}
+
+/// Regions in which an agent is near or above its monitor limit.
+pub(super) fn capacity(directory: &Directory) -> Vec<Finding> {
+    let found = directory.loads().into_iter().filter_map(|(region, load)| {
+        let (level, state) = match load.level() {
+            Level::Normal => return None,
+            Level::Near => (FindingLevel::Warn, "is near its limit"),
+            Level::Over => (FindingLevel::Fail, "rejects those above its limit"),
+        };
+        let assigned = load.busiest();
+        let text =
+            format!("an agent in {region} has {assigned} monitors and {state} of {MONITORS_MAX}");
+        let remedy = format!(
+            "run at least {} agents in {region}, or remove the region from some monitors",
+            load.agents_needed()
+        );
+        Some(finding("capacity", level, text, &remedy))
+    });
+    let found: Vec<_> = found.collect();
+    if found.is_empty() {
+        return found;
+    }
+    or_ok("capacity", found, String::new())
+}
+
+/// Expired and expiring tokens that agents depend on. A token is only checked when an agent
+/// connects, so its expiry has no visible effect until the next reconnection.
+pub(super) fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
+    let mut users: BTreeMap<TokenId, Vec<&AgentView>> = BTreeMap::new();
+    let agents = directory.agents().values();
+    for agent in agents.filter(|agent| agent.record.revoked_at.is_none()) {
+        users.entry(agent.record.token).or_default().push(agent);
+    }
+    let found = users.into_iter().filter_map(|(id, agents)| {
+        let token = directory.agent_token_by_id(id)?;
+        let expires_at = token.expires_at?;
+        if expires_at.since(now) > TOKEN_EXPIRY_WARNING {
+            return None;
+        }
+        let region = &token.region;
+        let who = match agents.as_slice() {
+            [agent] => agent.record.name.to_string(),
+            several => counted(several.len(), "agent"),
+        };
+        let expiry = if expires_at > now {
+            format!("expires at {expires_at}; after that, it cannot be used to reconnect")
+        } else {
+            format!("expired at {expires_at} and cannot be used to reconnect")
+        };
+        let text = format!("the token of {who} in {region} {expiry}");
+        let remedy = format!(
+            "run `vigilmon agent token add --region {region} --join`, restart each agent with the \
+             new token, then run `vigilmon agent token revoke {id}`"
+        );
+        Some(finding("agents", FindingLevel::Warn, text, &remedy))
+    });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Agents that share a name and a token.
+pub(super) fn duplicates(directory: &Directory, now: Time) -> Vec<Finding> {
+    let agents = directory.agents().values();
+    agents
+        .filter(|agent| agent.record.revoked_at.is_none())
+        .filter_map(|agent| {
+            let seen_at = agent.takeovers.duplicate_seen_at(now)?;
+            let ago = vigilmon_common::duration::format(Duration::from_secs(
+                now.since(seen_at).as_secs(),
+            ));
+            let (name, region) = (&agent.record.name, &agent.record.region);
+            Some(Finding {
+                check: "agents".to_owned(),
+                level: FindingLevel::Warn.into(),
+                text: format!(
+                    "several processes run as {name} in {region} with the same token and keep \
+                     disconnecting each other, most recently {ago} ago"
+                ),
+                remedy: "give each agent a unique --name, or stop the duplicate".to_owned(),
+            })
+        })
+        .take(FINDINGS_MAX)
+        .collect()
+}
+
+/// Regions that no monitor uses.
+fn idle_regions<'a>(
+    directory: &'a Directory,
+    others: &'a [ProjectSummary],
+) -> impl Iterator<Item = Finding> {
+    let mut used: BTreeSet<&Region> = directory.monitors().flat_map(|m| &m.spec.regions).collect();
+    used.extend(others.iter().flat_map(|it| it.shared_regions.keys()));
+    let has_monitors = !used.is_empty();
+    let idle = directory
+        .regions()
+        .keys()
+        .filter(move |r| !used.contains(r));
+    idle.filter_map(move |region| {
+        let (text, remedy) = match directory.connected_agent(region) {
+            Some(_) if !has_monitors => return None,
+            Some(_) => (
+                format!("{region} has an agent, but no monitor uses it"),
+                format!("run `vigilmon region assign {region}` to add it to all monitors"),
+            ),
+            None => (
+                format!("{region} has no agent and no monitors; new monitors use it by default"),
+                format!("start an agent there, or run `vigilmon region remove {region}`"),
+            ),
+        };
+        Some(finding("regions", FindingLevel::Warn, text, &remedy))
+    })
+}
+
+fn agent_findings(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding> {
+    let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
+    let name = format!("{} in {}", agent.record.name, agent.record.region);
+    if agent.session.is_none() {
+        let downtime = Duration::from_secs(now.since(agent.since).as_secs());
+        let downtime = vigilmon_common::duration::format(downtime);
+        let remedy = format!(
+            "if another agent replaced it, it is removed after a day; otherwise {RESTART_REMEDY}, or run \
+             `vigilmon agent revoke`"
+        );
+        return vec![warn(
+            format!("{name} has been disconnected for {downtime}"),
+            &remedy,
+        )];
+    }
+    let faults = agent.health.iter().flat_map(|health| &health.faults);
+    let finding = |fault: &Reason| match fault.code {
+        ReasonCode::AgentBlind => warn(
+            format!("{name}: {fault}"),
+            "check its network and its --references; until then, targets that do not respond to \
+             it are not reported as down",
+        ),
+        ReasonCode::AgentOverload => warn(
+            format!("{name} is overloaded: {}", fault.text),
+            overload::REMEDY,
+        ),
+        code => warn(
+            format!("{name}: {code} {}", fault.text),
+            "check its log; it abstains from voting until the fault clears",
+        ),
+    };
+    let mut found: Vec<_> = faults.map(finding).collect();
+    let (record, version) = (&agent.record, env!("CARGO_PKG_VERSION"));
+    if let Some(cause) = outdated::cause(&record.build, &record.capabilities, version) {
+        let remedy = format!("upgrade it to version {version}");
+        found.push(warn(format!("{name} {cause}"), &remedy));
+    }
+    let mut rejected = directory.rejected_by(agent);
+    // `capacity` reports these with the full count. Below the limit, only older agents still reject.
+    if agent.monitors > MONITORS_MAX {
+        rejected.retain(|reject| reject.why != RejectWhy::Limit);
+    }
+    let denied = rejected
+        .iter()
+        .filter(|r| r.why == RejectWhy::AddressDenied);
+    let denied = denied.count();
+    if denied > 0 {
+        let denied = counted(denied, "monitor");
+        let text = format!("{name} cannot check {denied}: the address is not allowed");
+        found.push(warn(
+            text,
+            "if the targets are in another network, remove the region from these monitors; otherwise, \
+             allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
+             `[addresses] allow`; the value `private` covers all private networks, but not \
+             loopback or link-local addresses",
+        ));
+    }
+    let others = rejected.len() - denied;
+    if others > 0 {
+        let others = counted(others, "monitor");
+        let text = format!("{name} cannot check {others}");
+        found.push(warn(text, "run `vigilmon agent show` for details"));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_coordinator_without_agents_is_not_reported_as_healthy() {
+        let found = agents(&Directory::default(), Time::EPOCH);
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0].level(), FindingLevel::Warn);
+        assert!(found[0].remedy.contains("agent token add"), "{found:?}");
+    }
+}

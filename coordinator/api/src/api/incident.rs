@@ -1,0 +1,222 @@
+//! The API methods that list, explain, acknowledge, resolve and comment on incidents.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::project::DEFAULT_PROJECT;
+use vigilmon_engine::engine::IncidentPlace;
+use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
+use vigilmon_proto::convert::time;
+use vigilmon_proto::v1;
+
+use super::{Editor, Object, Result, Viewer, dependency, error, page};
+
+/// The maximum length of a note or comment, in characters.
+pub const NOTE_MAX: usize = 2000;
+/// The minimum length of an abbreviated incident ID.
+const PREFIX_MIN: usize = 4;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListIncidentsRequest,
+) -> Result<v1::ListIncidentsResponse> {
+    let size = page::size(request.page_size)?;
+    let mut skip = page::skip(request.skip)?;
+    let mut position = page::token(&request.page_token, IncidentPlace::read)?;
+    let filter = filter(ctx, &request).await?;
+    // Skip in steps, so that a large `skip` does not load the whole history at once.
+    while skip > 0 {
+        let step = skip.min(page::SIZE_MAX);
+        let skipped = ctx.find_incidents(&filter, position, step).await?;
+        position = skipped
+            .last()
+            .map(|last| IncidentPlace::of(last))
+            .or(position);
+        skip = if skipped.len() == step {
+            skip - step
+        } else {
+            0
+        };
+    }
+    let found = ctx.find_incidents(&filter, position, size + 1).await?;
+    let (incidents, next_page_token) = page::fill_with_token(
+        size,
+        &found,
+        |one| to_wire(ctx, one, Detail::WithoutTransitions),
+        |one| IncidentPlace::of(one).write(),
+    );
+    Ok(v1::ListIncidentsResponse {
+        incidents,
+        next_page_token,
+    })
+}
+
+/// Validates the filters of a request.
+pub async fn filter(ctx: &Viewer, request: &v1::ListIncidentsRequest) -> Result<IncidentFilter> {
+    let mut problems = Problems::none();
+    let mut statuses = Vec::new();
+    for (index, &number) in request.statuses.iter().enumerate() {
+        let status = v1::IncidentStatus::try_from(number).unwrap_or_default();
+        match IncidentStatus::try_from(status) {
+            Ok(status) => statuses.push(status),
+            Err(_) => problems.add(
+                format!("statuses[{index}]"),
+                format!("{number} is not a valid status"),
+                "omit the filter to include every status",
+            ),
+        }
+    }
+    let [since, until] = [&request.since, &request.until].map(|at| at.as_ref().map(time));
+    if since
+        .zip(until)
+        .is_some_and(|(since, until)| since >= until)
+    {
+        let remedy = "specify an earlier start or a later end";
+        problems.add("since", "the start is not before the end", remedy);
+    }
+    problems.or(())?;
+
+    let monitor = monitor_id(ctx, &request.monitor)?;
+    // A deleted monitor keeps its incidents. Any other unknown ID is not found, except in `default`,
+    // where earlier versions returned an empty list.
+    if monitor.is_some()
+        && ctx.project() != DEFAULT_PROJECT
+        && ctx.watched(&request.monitor).is_none()
+        && ctx
+            .incidents_behind(monitor, None, false, 1)
+            .await?
+            .is_empty()
+    {
+        return Err(error::not_found(Object::Monitor, &request.monitor));
+    }
+    let labeled = match request.labels.is_empty() {
+        true => HashSet::new(),
+        false => ctx.directory().labeled(&request.labels).ids.clone(),
+    };
+    Ok(IncidentFilter {
+        monitor,
+        labels: request.labels.clone().into_iter().collect(),
+        labeled,
+        statuses,
+        open_only: request.open_only,
+        since,
+        until,
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetIncidentRequest) -> Result<v1::Incident> {
+    let incident = find(ctx, &request.r#ref).await?;
+    with_dependencies(ctx, &incident, Detail::Transitions).await
+}
+
+pub async fn acknowledge(
+    ctx: &Editor,
+    request: v1::AcknowledgeIncidentRequest,
+) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let note = note("note", request.note)?;
+    let incident = ctx.acknowledge(id, note).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub async fn resolve(ctx: &Editor, request: v1::ResolveIncidentRequest) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let before = find(ctx, &request.r#ref).await?;
+    let affected_dependents = dependency::affected_summary(ctx, &before);
+    let incident = ctx.resolve(id, request.force).await?;
+    Ok(v1::Incident {
+        affected_dependents,
+        ..to_wire(ctx, &incident, Detail::Transitions)
+    })
+}
+
+pub async fn comment(ctx: &Editor, request: v1::CommentIncidentRequest) -> Result<v1::Incident> {
+    let id = find_id(ctx, &request.r#ref).await?;
+    let text = note("text", request.text)?;
+    if text.is_empty() {
+        return Err(error::absent("text"));
+    }
+    let incident = ctx.comment(id, text).await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+pub(crate) async fn explain(
+    ctx: &Viewer,
+    request: v1::ExplainIncidentRequest,
+) -> Result<v1::ExplainIncidentResponse> {
+    let incident = find(ctx, &request.r#ref).await?;
+    Ok(v1::ExplainIncidentResponse {
+        incident: Some(with_dependencies(ctx, &incident, Detail::Evidence).await?),
+    })
+}
+
+async fn with_dependencies(
+    ctx: &Viewer,
+    incident: &Incident,
+    detail: Detail,
+) -> Result<v1::Incident> {
+    let down_ancestors = dependency::down_ancestors(ctx, incident).await?;
+    Ok(v1::Incident {
+        down_ancestors,
+        affected_dependents: dependency::affected_summary(ctx, incident),
+        ..to_wire(ctx, incident, detail)
+    })
+}
+
+fn to_wire(ctx: &Viewer, incident: &Incident, detail: Detail) -> v1::Incident {
+    let project_path = ctx.project_settings().dashboard_path();
+    let url = format!(
+        "{}{project_path}/incidents/{}",
+        ctx.public_url(),
+        incident.id
+    );
+    incident_to_wire(incident, ctx.project(), url, detail)
+}
+
+/// Finds an incident by its ID or an unambiguous prefix of it.
+pub async fn find(ctx: &Viewer, reference: &str) -> Result<Arc<Incident>> {
+    Ok(ctx.incident_ever(find_id(ctx, reference).await?).await?)
+}
+
+async fn find_id(ctx: &Viewer, text: &str) -> Result<IncidentId> {
+    if let Ok(id) = text.parse() {
+        return Ok(id);
+    }
+    let prefix = text.to_ascii_lowercase();
+    if prefix.len() < PREFIX_MIN {
+        let hint = format!("specify at least {PREFIX_MIN} characters of the incident ID");
+        return Err(error::not_found(Object::Incident, text).with_hint(&hint));
+    }
+    let found = ctx.incidents_beginning(&prefix).await;
+    match found?[..] {
+        [] => Err(error::not_found(Object::Incident, text)),
+        [only] => Ok(only),
+        _ => Err(error::rejected(
+            format!("more than one incident ID starts with `{prefix}`"),
+            "specify more characters of the ID",
+        )),
+    }
+}
+
+/// The monitor or heartbeat that a filter selects. A deleted one can be selected by its ID.
+fn monitor_id(ctx: &Viewer, reference: &str) -> Result<Option<MonitorId>> {
+    if reference.is_empty() {
+        return Ok(None);
+    }
+    match (ctx.monitor(reference), reference.parse()) {
+        (Ok(monitor), _) => Ok(Some(monitor.id)),
+        (Err(_), Ok(id)) => Ok(Some(id)),
+        (Err(error), Err(_)) => Ok(Some(ctx.heartbeat(reference).map_err(|_| error)?.id)),
+    }
+}
+
+fn note(field: &str, text: String) -> Result<String> {
+    if text.chars().count() > NOTE_MAX {
+        let remedy = format!("use at most {NOTE_MAX} characters");
+        return Err(error::invalid_field(field, "is too long", &remedy));
+    }
+    Ok(text.trim().to_owned())
+}

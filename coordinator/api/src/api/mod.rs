@@ -1,0 +1,105 @@
+//! The API layer: the only path from the servers to the engine and the stores.
+//!
+//! A server holds a [`Gateway`], which exchanges a token or a session for a role-typed context
+//! (`context`). Each resource module has one function per RPC, which takes the context of the role
+//! that it requires. gRPC and REST call these functions through one table (`methods`), and the
+//! dashboard calls them directly.
+//!
+//! This layer authorizes, validates and converts. It does not depend on a transport, and it leaves
+//! all decisions to the engine.
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+use vigilmon_engine::channels::Checker;
+use vigilmon_engine::demo::DemoSite;
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::secret::SecretKey;
+
+use crate::web_sessions::WebSessions;
+
+#[macro_use]
+mod delegate;
+
+pub mod access;
+pub mod audit;
+mod backup;
+pub mod channel;
+mod config;
+mod context;
+pub mod delivery;
+mod demo;
+pub mod dependency;
+pub mod diagnose;
+mod error;
+mod event;
+mod filter;
+pub mod fleet;
+mod hasher;
+pub mod heartbeat;
+mod holds;
+pub mod incident;
+mod mailing;
+pub mod member;
+mod method;
+mod methods;
+pub mod monitor;
+mod names;
+mod page;
+pub mod ping;
+mod ping_token;
+pub mod policy;
+pub(crate) mod project;
+mod result;
+pub mod route;
+mod sign_in;
+pub mod silence;
+pub mod status_page;
+mod status_page_draft;
+pub mod subscriber;
+mod surroundings;
+pub mod token;
+mod trust;
+pub mod uptime;
+mod user;
+mod warnings;
+
+pub use context::{Admin, Editor, Gateway, Operator, RequiredRole, Resources, Viewer};
+pub use error::{ApiError, Result, combine_problems, merge_problems, not_found};
+pub(crate) use method::Streaming;
+pub use method::{Method, Reply};
+pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
+pub use surroundings::{Coordinators, Enrollment, Surroundings};
+pub use vigilmon_engine::engine::StreamPermit;
+
+pub use vigilmon_engine::engine::{
+    AgentView, Catalog, CatalogEntry, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage,
+    Standing, UptimeLately, Waiting, alphabetical,
+};
+pub use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
+
+/// The dependencies of the API layer.
+#[derive(Clone)]
+pub struct Api {
+    /// The running engine.
+    pub engine: Handle,
+    /// The URL with which links begin.
+    pub public_url: Arc<str>,
+    /// Encrypts and decrypts the tokens of ping URLs.
+    pub key: SecretKey,
+    /// Validates channel settings and encrypts their secrets.
+    pub channels: Arc<Checker>,
+    /// The coordinator's environment, for diagnostics and join tokens.
+    pub surroundings: Surroundings,
+    /// Ends open streams.
+    pub stop: CancellationToken,
+    /// Dashboard sessions and sign-in links.
+    pub web_sessions: WebSessions,
+    /// The demo site, if it is running.
+    pub demo: Option<DemoSite>,
+}
+
+/// The version in an etag. A malformed etag becomes 0, which matches no object.
+fn etag(text: &str) -> Option<u64> {
+    (!text.is_empty()).then(|| text.parse().unwrap_or(0))
+}

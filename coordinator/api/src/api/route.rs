@@ -1,0 +1,188 @@
+//! The API methods that manage routes and explain the routing of a monitor or heartbeat.
+
+use vigilmon_common::id::RouteId;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::Route;
+use vigilmon_common::notify::explain::{self, Explanation};
+use vigilmon_common::notify::gaps::Gaps;
+use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::references::WithStoredNames;
+use vigilmon_proto::convert::channel::route_to_wire;
+use vigilmon_proto::convert::route::{draft_from_wire, explanation_to_wire, updated};
+use vigilmon_proto::v1;
+
+use super::holds::Holds;
+use super::warnings::{new_gaps, unrouted_since};
+use super::{Editor, Object, Result, Viewer, dependency, error, etag, names, page};
+
+/// The route that an update replaces, and its expected version.
+type Replaces = (RouteId, Option<u64>);
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListRoutesRequest,
+) -> Result<v1::ListRoutesResponse> {
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
+    let found = page.of(ctx.directory().routes().values(), |one| one.name.as_str());
+    let wire = found.iter().map(|one| to_wire(ctx, one));
+    let (routes, next_page_token) = page.fill(wire, |one| &one.name);
+    Ok(v1::ListRoutesResponse {
+        routes,
+        next_page_token,
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetRouteRequest) -> Result<v1::Route> {
+    Ok(to_wire(ctx, &find(ctx, &request.r#ref)?))
+}
+
+pub async fn create(ctx: &Editor, request: v1::CreateRouteRequest) -> Result<v1::Route> {
+    save(ctx, new_draft(ctx, request)?, None).await
+}
+
+pub async fn validate_create(ctx: &Editor, request: v1::CreateRouteRequest) -> Result<()> {
+    let name = request.route.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::Route, name, "");
+    error::combine_problems(taken, new_draft(ctx, request))
+}
+
+pub async fn update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<v1::Route> {
+    let input = error::required(request.route, "route")?;
+    let stored = find(ctx, &request.r#ref)?;
+    error::check_etag(
+        &input.etag,
+        stored.version,
+        Object::Route,
+        stored.name.as_str(),
+    )?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let draft = edited_draft(ctx, &stored, &input, &mask)?;
+    save(ctx, draft, Some((stored.id, etag(&input.etag)))).await
+}
+
+pub async fn validate_update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<()> {
+    let input = error::required(request.route, "route")?;
+    let stored = find(ctx, &request.r#ref)?;
+    let mask = request.update_mask.unwrap_or_default().paths;
+    let taken = names::in_use(ctx, Object::Route, &input.name, &request.r#ref);
+    error::combine_problems(taken, edited_draft(ctx, &stored, &input, &mask))
+}
+
+pub async fn delete(
+    ctx: &Editor,
+    request: v1::DeleteRouteRequest,
+) -> Result<v1::DeleteRouteResponse> {
+    let stored = find(ctx, &request.r#ref)?;
+    error::check_etag(&request.etag, stored.version, Object::Route, &request.r#ref)?;
+    let before = ctx.configuration();
+    ctx.remove_route(&stored.id.to_string()).await?;
+    Ok(v1::DeleteRouteResponse {
+        unheard: unrouted_since(ctx, &before),
+        warnings: new_gaps(&before, &ctx.configuration()),
+    })
+}
+
+pub(crate) async fn explain(
+    ctx: &Viewer,
+    request: v1::ExplainRequest,
+) -> Result<v1::ExplainResponse> {
+    let routing = ctx.effective_routing();
+    let (name, explanations, warnings) = explanations(ctx, &request.monitor, &routing)?;
+    let holds = Holds::of(ctx, &request.monitor);
+    let with_holds = |one: &Explanation| {
+        let mut wire = explanation_to_wire(one, &routing);
+        for (wire, notified) in wire.heard.iter_mut().zip(&one.heard) {
+            wire.held = holds
+                .as_ref()
+                .and_then(|it| it.reason(one, notified))
+                .unwrap_or_default();
+        }
+        wire
+    };
+    let to_wire = |all: &[Explanation]| all.iter().map(with_holds).collect();
+    Ok(v1::ExplainResponse {
+        monitor: name,
+        explanations: to_wire(&explanations),
+        warnings: to_wire(&warnings),
+        ancestors: dependency::ancestors(ctx, &request.monitor),
+        down_ancestors: dependency::current_outages(ctx, &request.monitor),
+    })
+}
+
+/// The name of a monitor or heartbeat, and the routing of its incidents and of its warnings.
+pub fn explanations(
+    ctx: &Viewer,
+    reference: &str,
+    routing: &Routing,
+) -> Result<(String, Vec<Explanation>, Vec<Explanation>)> {
+    // Monitors and heartbeats share one namespace.
+    if let Ok(heartbeat) = ctx.heartbeat(reference) {
+        let incidents = explain::explain_heartbeat(&heartbeat, routing);
+        return Ok((heartbeat.spec.name.to_string(), incidents, Vec::new()));
+    }
+    let monitor = ctx.monitor(reference)?;
+    let incidents = explain::explain(&monitor, routing);
+    let warnings = explain::explain_warnings(&monitor, routing);
+    Ok((monitor.spec.name.to_string(), incidents, warnings))
+}
+
+/// The channels and warnings that the routes leave out.
+pub fn gaps(ctx: &Viewer) -> Gaps {
+    let (routing, directory) = (ctx.routing(), ctx.directory());
+    let monitors = directory.monitors().map(AsRef::as_ref);
+    Gaps::find(
+        monitors,
+        directory.heartbeats().map(AsRef::as_ref),
+        &routing,
+    )
+}
+
+/// Finds a route by ID or name.
+pub fn find(ctx: &Viewer, reference: &str) -> Result<Route> {
+    let found = ctx.directory().route(reference).cloned();
+    found.ok_or_else(|| error::not_found(Object::Route, reference))
+}
+
+async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Result<v1::Route> {
+    let before = ctx.configuration();
+    let saved = ctx.save_route(draft, replaces).await?;
+    Ok(v1::Route {
+        unheard: unrouted_since(ctx, &before),
+        warnings: new_gaps(&before, &ctx.configuration()),
+        ..to_wire(ctx, &saved)
+    })
+}
+
+fn new_draft(ctx: &Viewer, request: v1::CreateRouteRequest) -> Result<RouteDraft> {
+    let input = error::required(request.route, "route")?;
+    draft(ctx, input, &[])
+}
+
+fn edited_draft(
+    ctx: &Viewer,
+    stored: &Route,
+    input: &v1::Route,
+    mask: &[String],
+) -> Result<RouteDraft> {
+    let merged = updated(&to_wire(ctx, stored), input, mask)?;
+    draft(ctx, merged, &stored.monitors)
+}
+
+/// Converts and validates a route. It may keep the `stored` monitor names even if they were deleted.
+fn draft(ctx: &Viewer, wire: v1::Route, stored: &[Name]) -> Result<RouteDraft> {
+    let mut problems = Problems::none();
+    let draft = draft_from_wire(wire, &mut problems);
+    let names = &*ctx.directory();
+    error::combine_problems(problems, draft.check(&WithStoredNames { names, stored }))?;
+    Ok(draft)
+}
+
+fn to_wire(ctx: &Viewer, route: &Route) -> v1::Route {
+    let missing_monitors = ctx.directory().missing_monitors(&route.monitors);
+    v1::Route {
+        missing_monitors,
+        ..route_to_wire(route, ctx.project(), &|id| ctx.channel_name(id))
+    }
+}

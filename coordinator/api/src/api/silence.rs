@@ -1,0 +1,62 @@
+//! The API methods for silences, quiet hours and maintenance windows.
+
+use vigilmon_common::id::SilenceId;
+use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::silence::Silence;
+use vigilmon_proto::convert::silence::{draft_from_wire, silence_to_wire};
+use vigilmon_proto::v1;
+
+use super::{Editor, Result, Viewer};
+
+pub async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<v1::Silence> {
+    let created = ctx.create_silence(draft_from_wire(request)?).await?;
+    let wire = to_wire(ctx, &created);
+    let directory = ctx.directory();
+    let matches_any = directory.monitors().any(|one| matches(&created, &**one))
+        || directory.heartbeats().any(|one| matches(&created, &**one));
+    Ok(v1::Silence {
+        matches_nothing: !matches_any,
+        ..wire
+    })
+}
+
+pub async fn validate_create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<()> {
+    let (draft, unsaved) = (draft_from_wire(request)?, SilenceId::from_bytes([0; 16]));
+    draft.check(&*ctx.directory(), unsaved, &ctx.name(), ctx.now())?;
+    Ok(())
+}
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListSilencesRequest,
+) -> Result<v1::ListSilencesResponse> {
+    let (routing, now) = (ctx.routing(), ctx.now());
+    let mut all: Vec<&Silence> = routing.silences.iter().collect();
+    all.retain(|one| request.show_over || !one.is_over(now));
+    if let Ok(heartbeat) = ctx.heartbeat(&request.monitor) {
+        all.retain(|one| matches(one, &*heartbeat));
+    } else if !request.monitor.is_empty() {
+        let monitor = ctx.monitor(&request.monitor)?;
+        all.retain(|one| matches(one, &*monitor));
+    }
+    let silences = all.into_iter().map(|one| to_wire(ctx, one)).collect();
+    Ok(v1::ListSilencesResponse { silences })
+}
+
+pub async fn delete(ctx: &Editor, request: v1::DeleteSilenceRequest) -> Result<v1::Silence> {
+    Ok(to_wire(ctx, &ctx.remove_silence(request.r#ref).await?))
+}
+
+fn matches<'a>(silence: &Silence, watched: impl Into<Watched<'a>>) -> bool {
+    let watched = watched.into();
+    concerns(silence, watched.name, watched.labels, watched.severity)
+}
+
+fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {
+    let missing_monitors = ctx.directory().missing_monitors(&silence.monitors);
+    v1::Silence {
+        missing_monitors,
+        ..silence_to_wire(silence, &ctx.routing(), ctx.now())
+    }
+}

@@ -1,0 +1,169 @@
+//! The API methods for status pages and their posts.
+
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{self, Known, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_proto::convert::status_page::{
+    post_status, post_to_wire, status_page_to_wire, updated,
+};
+use vigilmon_proto::v1;
+
+use super::status_page_draft::SubmittedPage;
+use super::{ApiError, Editor, Object, Result, Viewer, error, etag, mailing, names, page, trust};
+
+/// The maximum number of attempts of an update without an etag that conflicts with concurrent
+/// edits.
+const UPDATE_ATTEMPTS_MAX: u32 = 10;
+
+pub(crate) async fn list(
+    ctx: &Viewer,
+    request: v1::ListStatusPagesRequest,
+) -> Result<v1::ListStatusPagesResponse> {
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
+    let found = {
+        let directory = ctx.directory();
+        let all = directory.status_pages().values();
+        page.of(all, |one| one.page.slug.as_str())
+    };
+    let wire = found.iter().map(|one| to_wire(ctx, &one.page));
+    let (status_pages, next_page_token) = page.fill(wire, |one| &one.name);
+    Ok(v1::ListStatusPagesResponse {
+        status_pages,
+        next_page_token,
+    })
+}
+
+pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Result<v1::StatusPage> {
+    let stored = ctx.status_page(&request.r#ref)?;
+    Ok(v1::StatusPage {
+        posts: stored.posts.iter().rev().map(post_to_wire).collect(),
+        mailings: mailing::queue(ctx, stored.page.id),
+        ..to_wire(ctx, &stored.page)
+    })
+}
+
+pub async fn create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<v1::StatusPage> {
+    let created = ctx
+        .save_status_page(new_draft(ctx, request).await?, None)
+        .await?;
+    Ok(to_wire(ctx, &created))
+}
+
+pub async fn validate_create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<()> {
+    let name = request.status_page.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::StatusPage, name, "");
+    error::combine_problems(taken, new_draft(ctx, request).await)
+}
+
+pub async fn update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Result<v1::StatusPage> {
+    let expected_version = request.status_page.as_ref().and_then(|it| etag(&it.etag));
+    let mut attempts_left = UPDATE_ATTEMPTS_MAX;
+    loop {
+        let stored = ctx.status_page(&request.r#ref)?;
+        // The fields outside the mask must still have the values that were read.
+        let version = expected_version.unwrap_or(stored.page.version);
+        let replaces = Some((stored.page.id, Some(version)));
+        let draft = edited_draft(ctx, &stored.page, &request).await?;
+        let saved = ctx.save_status_page(draft, replaces);
+        attempts_left -= 1;
+        match saved.await {
+            Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}
+            saved => return Ok(to_wire(ctx, &saved?)),
+        }
+    }
+}
+
+pub async fn validate_update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Result<()> {
+    let stored = ctx.status_page(&request.r#ref)?;
+    let name = request.status_page.as_ref().map_or("", |it| &it.name);
+    let taken = names::in_use(ctx, Object::StatusPage, name, &request.r#ref);
+    error::combine_problems(taken, edited_draft(ctx, &stored.page, &request).await)
+}
+
+pub async fn delete(
+    ctx: &Editor,
+    request: v1::DeleteStatusPageRequest,
+) -> Result<v1::DeleteStatusPageResponse> {
+    ctx.remove_status_page(&request.r#ref, etag(&request.etag))
+        .await?;
+    Ok(v1::DeleteStatusPageResponse {})
+}
+
+pub async fn create_post(
+    ctx: &Editor,
+    request: v1::CreatePostRequest,
+) -> Result<v1::StatusPagePost> {
+    let (status, text) = new_post(request.post)?;
+    Ok(post_to_wire(&ctx.post(&request.r#ref, status, text).await?))
+}
+
+pub(crate) async fn validate_post(_: &Editor, request: v1::CreatePostRequest) -> Result<()> {
+    new_post(request.post).map(drop)
+}
+
+fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, String)> {
+    let post = error::required(post, "post")?;
+    let mut problems = Problems::none();
+    let status = post_status(post.status);
+    if status.is_none() {
+        let remedy = "use investigating, identified, monitoring or resolved";
+        problems.add("status", "is missing or invalid", remedy);
+    }
+    let text = status_page::text(&post.text).map_err(|cause| {
+        problems.add("text", cause, "enter a message of at most 4,000 characters")
+    });
+    status.zip(text.ok()).ok_or_else(|| problems.into())
+}
+
+pub async fn delete_post(
+    ctx: &Editor,
+    request: v1::DeletePostRequest,
+) -> Result<v1::DeletePostResponse> {
+    ctx.remove_post(&request.r#ref, request.number).await?;
+    Ok(v1::DeletePostResponse {})
+}
+
+pub fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
+    let directory = ctx.directory();
+    v1::StatusPage {
+        url: page.url(ctx.public_url()),
+        ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
+    }
+}
+
+async fn new_draft(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
+    let wire = error::required(request.status_page, "status_page")?;
+    draft(ctx, wire, None).await
+}
+
+async fn edited_draft(
+    ctx: &Editor,
+    stored: &StatusPage,
+    request: &v1::UpdateStatusPageRequest,
+) -> Result<StatusPageDraft> {
+    let input = error::required(request.status_page.as_ref(), "status_page")?;
+    let mask = request.update_mask.clone().unwrap_or_default().paths;
+    let wire = updated(&to_wire(ctx, stored), input, &mask)?;
+    draft(ctx, wire, Some(stored)).await
+}
+
+/// Converts and validates a status page.
+async fn draft(
+    ctx: &Editor,
+    wire: v1::StatusPage,
+    stored: Option<&StatusPage>,
+) -> Result<StatusPageDraft> {
+    let mut problems = Problems::none();
+    let submitted = SubmittedPage::hash(ctx, wire, stored).await?;
+    let draft = submitted.into_draft(ctx, stored, &mut problems);
+    let directory = ctx.directory();
+    let known = Known {
+        watched: &|reference| directory.find_watched(reference),
+        public_url: ctx.public_url(),
+    };
+    let page = draft.check(&known);
+    if let Ok(page) = &page {
+        trust::authorize_host(ctx, stored, page)?;
+    }
+    error::combine_problems(problems, page)?;
+    Ok(draft)
+}

@@ -1,0 +1,55 @@
+//! The subscribers of status pages. Their addresses are personal data, so viewers cannot list them.
+
+use vigilmon_common::account::Email;
+use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberState};
+use vigilmon_proto::convert::timestamp;
+use vigilmon_proto::v1;
+
+use super::{Editor, Result, member, page};
+
+pub async fn list(
+    ctx: &Editor,
+    request: v1::ListSubscribersRequest,
+) -> Result<v1::ListSubscribersResponse> {
+    let page = page::ByName::from_request(request.page_size, &request.page_token)?;
+    let id = ctx.status_page(&request.r#ref)?.page.id;
+    // A complete address is found in any spelling, such as with an internationalized domain.
+    let search = match Email::parse(&request.search) {
+        Ok(email) => email.to_string(),
+        Err(_) => request.search.trim().to_lowercase(),
+    };
+    let directory = ctx.directory();
+    let all = directory.subscribers(id);
+    let matching = all
+        .sorted_after(page.after())
+        .filter(|it| it.email.as_str().contains(&search));
+    let (subscribers, next_page_token) = page.fill(matching.map(to_wire), |it| &it.email);
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    Ok(v1::ListSubscribersResponse {
+        subscribers,
+        next_page_token,
+        confirmed_count: count(all.confirmed_count()),
+        pending_count: count(all.pending_count()),
+    })
+}
+
+pub async fn delete(
+    ctx: &Editor,
+    request: v1::DeleteSubscriberRequest,
+) -> Result<v1::DeleteSubscriberResponse> {
+    let email = member::email(&request.email)?;
+    ctx.remove_subscriber(&request.r#ref, email).await?;
+    Ok(v1::DeleteSubscriberResponse {})
+}
+
+fn to_wire(subscriber: &Subscriber) -> v1::Subscriber {
+    let state = match subscriber.state {
+        SubscriberState::Pending => v1::SubscriberState::Pending,
+        SubscriberState::Confirmed => v1::SubscriberState::Confirmed,
+    };
+    v1::Subscriber {
+        email: subscriber.email.to_string(),
+        state: state.into(),
+        since: Some(timestamp(subscriber.since)),
+    }
+}

@@ -1,0 +1,39 @@
+//! Warnings in the response to a change.
+
+use vigilmon_common::notify::unheard::{Watched, silenced};
+use vigilmon_engine::engine::Configuration;
+use vigilmon_proto::convert::route::unheard_to_wire;
+use vigilmon_proto::v1;
+
+use super::Viewer;
+
+/// The monitors and heartbeats that were routed to a channel in `before`, and no longer are.
+pub(super) fn unrouted_since(ctx: &Viewer, before: &Configuration) -> Option<v1::Unheard> {
+    unheard_to_wire(&before.silenced_by(&ctx.configuration()))
+}
+
+/// The channels and warnings that lose their notifications in a change of the routes.
+pub(super) fn new_gaps(before: &Configuration, after: &Configuration) -> Vec<String> {
+    let gaps = after.gaps().since(&before.gaps());
+    gaps.problems()
+        .map(|(text, remedy)| format!("{text}; {remedy}"))
+        .collect()
+}
+
+/// A new or changed monitor or heartbeat, if the change left it unrouted.
+pub(super) fn unrouted<'a>(
+    ctx: &Viewer,
+    before: Option<Watched<'a>>,
+    after: Watched<'a>,
+) -> Option<v1::Unheard> {
+    let routing = ctx.routing();
+    unheard_to_wire(&silenced((before, &*routing), ([after], &*routing)))
+}
+
+/// Adds a warning to the `advice` field of a response.
+pub(super) fn add_warning(advice: &mut String, warning: &str) {
+    if !advice.is_empty() {
+        advice.push_str("; also, ");
+    }
+    advice.push_str(warning);
+}

@@ -1,0 +1,15 @@
+//! The API layer, which authorizes and validates every request (`api`), and its REST mapping (`rest`).
+//!
+//! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
+
+pub mod account_mail;
+pub mod api;
+pub mod disk_space;
+pub mod oidc;
+pub mod outbound;
+pub mod rest;
+pub mod web_sessions;
+
+// The web crate needs these, but must not depend on the engine or the stores.
+pub use vigilmon_engine::{demo, texts};
+pub use vigilmon_store::{secret, token};

@@ -1,0 +1,289 @@
+//! Declarative configuration: the current and the desired state of a project.
+//!
+//! A plan is computed outside the fleet owner, from a snapshot whose etag it records. The owner
+//! applies it in one commit, or rejects it if the etag has changed. Applies therefore never
+//! interleave, and validating thousands of drafts does not delay agents.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, PingToken};
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId, RouteId, StatusPageId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::monitor::draft::MonitorDraft;
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
+use vigilmon_common::notify::gaps::Gaps;
+use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::unheard::{self, Unheard, Watched};
+use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
+use vigilmon_store::RegionRecord;
+
+use super::directory::Directory;
+
+mod plan;
+
+pub use plan::{Plan, Save};
+pub(crate) use plan::{PlanInput, plan};
+
+/// A snapshot of a project's configuration.
+#[derive(Clone, Debug, Default)]
+pub struct Configuration {
+    /// Changes whenever the configuration does.
+    pub etag: String,
+    pub monitors: BTreeMap<Name, Arc<Monitor>>,
+    /// Heartbeats share one namespace with monitors.
+    pub heartbeats: BTreeMap<Name, Arc<Heartbeat>>,
+    pub channels: BTreeMap<ChannelId, Channel>,
+    pub routes: BTreeMap<RouteId, Route>,
+    /// Silences and maintenance windows, including those that have ended. Oldest first.
+    pub silences: Vec<Silence>,
+    pub status_pages: BTreeMap<StatusPageId, StatusPage>,
+    /// The project's own regions.
+    pub regions: BTreeMap<Region, RegionRecord>,
+    /// The regions of `default` that this project can use.
+    pub shared_regions: Vec<Region>,
+    pub project: ProjectId,
+}
+
+impl Configuration {
+    #[must_use]
+    pub fn channel_named(&self, name: &str) -> Option<&Channel> {
+        let name = Name::parse(name).ok()?;
+        self.channels.values().find(|c| c.name == name)
+    }
+
+    /// Whether a monitor or heartbeat has this name.
+    #[must_use]
+    pub fn is_watched(&self, name: &Name) -> bool {
+        self.monitors.contains_key(name) || self.heartbeats.contains_key(name)
+    }
+
+    /// The names of all monitors and heartbeats.
+    #[must_use]
+    pub fn watched_names(&self) -> HashMap<MonitorId, Name> {
+        let monitors = self.monitors.values();
+        let monitors = monitors.map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.heartbeats.values();
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats).collect()
+    }
+
+    /// The configuration after applying `plan`. The etag is not updated.
+    #[must_use]
+    pub fn with(&self, plan: &Plan) -> Self {
+        let mut after = self.clone();
+        for save in &plan.regions {
+            let region = save.now.region.clone();
+            after.regions.insert(region, save.now.clone());
+        }
+        for save in &plan.channels {
+            after.channels.insert(save.now.id, save.now.clone());
+        }
+        for save in &plan.routes {
+            after.routes.insert(save.now.id, save.now.clone());
+        }
+        for save in &plan.status_pages {
+            after.status_pages.insert(save.now.id, save.now.clone());
+        }
+        let is_replaced = |id| {
+            plan.evicted_silences.contains(&id)
+                || plan.silences.iter().any(|save| save.now.id == id)
+        };
+        after.silences.retain(|one| !is_replaced(one.id));
+        after
+            .silences
+            .extend(plan.silences.iter().map(|save| save.now.clone()));
+        for removed in &plan.gone {
+            after.monitors.remove(&removed.spec.name);
+        }
+        for save in &plan.monitors {
+            let name = save.now.spec.name.clone();
+            after.monitors.insert(name, Arc::clone(&save.now));
+        }
+        for removed in &plan.gone_heartbeats {
+            after.heartbeats.remove(&removed.spec.name);
+        }
+        for save in &plan.heartbeats {
+            let name = save.now.spec.name.clone();
+            after.heartbeats.insert(name, Arc::clone(&save.now));
+        }
+        after
+    }
+
+    /// The unrouted monitors and heartbeats, for which no channel is notified.
+    #[must_use]
+    pub fn unheard(&self) -> Unheard {
+        unheard::unheard(self.watched(), &self.routing())
+    }
+
+    /// The monitors and heartbeats that become unrouted in `after`.
+    #[must_use]
+    pub fn silenced_by(&self, after: &Self) -> Unheard {
+        let now = (after.watched(), &after.routing());
+        unheard::silenced((self.watched(), &self.routing()), now)
+    }
+
+    /// The monitors and heartbeats that become unrouted if `channel` is disabled.
+    #[must_use]
+    pub fn silenced_without(&self, channel: ChannelId) -> Unheard {
+        let with = |disabled: Option<String>| {
+            let mut routing = self.routing();
+            if let Some(channel) = routing.channels.get_mut(&channel) {
+                channel.disabled = disabled;
+            }
+            routing
+        };
+        let (on, off) = (with(None), with(Some("it fails".to_owned())));
+        unheard::silenced((self.watched(), &on), (self.watched(), &off))
+    }
+
+    #[doc(hidden)]
+    pub fn gaps(&self) -> Gaps {
+        let monitors = self.monitors.values().map(AsRef::as_ref);
+        let heartbeats = self.heartbeats.values().map(AsRef::as_ref);
+        Gaps::find(monitors, heartbeats, &self.routing())
+    }
+
+    fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
+        let monitors = self.monitors.values().map(|one| Watched::from(&**one));
+        let heartbeats = self.heartbeats.values().map(|one| Watched::from(&**one));
+        monitors.chain(heartbeats)
+    }
+
+    /// A routing with only the channels and routes.
+    fn routing(&self) -> Routing {
+        Routing {
+            channels: self.channels.clone(),
+            routes: self.routes.clone(),
+            ..Routing::default()
+        }
+    }
+}
+
+/// The desired configuration: complete objects, identified by name. Unlisted objects are kept
+/// unless `prune` matches them.
+#[derive(Debug, Default)]
+pub struct Wanted {
+    pub regions: Vec<WantedRegion>,
+    pub channels: Vec<WantedChannel>,
+    pub routes: Vec<RouteDraft>,
+    /// Monitors. One without `depends_on` keeps its stored parents.
+    pub monitors: Vec<MonitorDraft>,
+    /// Heartbeats. One without `depends_on` keeps its stored parents.
+    pub heartbeats: Vec<HeartbeatDraft>,
+    /// The paused state of the monitors and heartbeats that specify one. The others keep theirs.
+    pub paused: BTreeMap<Name, bool>,
+    /// The ping tokens of the heartbeats that specify one. No other project may use them.
+    pub ping_tokens: BTreeMap<Name, PingToken>,
+    pub status_pages: Vec<StatusPageDraft>,
+    pub silences: Vec<SilenceDraft>,
+    /// Maintenance windows.
+    pub maintenance: Vec<SilenceDraft>,
+    /// Unlisted monitors and heartbeats with all of these labels are removed.
+    pub prune: Option<BTreeMap<String, String>>,
+}
+
+/// The desired state of a region.
+#[derive(Clone, Debug, Default)]
+pub struct WantedRegion {
+    /// The region ID.
+    pub name: String,
+    /// If empty, the display name is derived from the ID.
+    pub display_name: String,
+}
+
+/// The desired state of a channel.
+#[derive(Clone, Debug)]
+pub struct WantedChannel {
+    pub name: String,
+    /// The validated settings with encrypted secrets. `None` if they are invalid, in which case the
+    /// problems are already recorded.
+    pub kind: Option<ChannelKind>,
+    /// The name or ID of the fallback channel, or empty.
+    pub fallback: String,
+    /// The time zone of its notifications.
+    pub time_zone: Zone,
+}
+
+impl Directory {
+    /// Takes a snapshot of the configuration.
+    #[must_use]
+    pub fn configuration(&self) -> Configuration {
+        let monitors = self.monitors();
+        let heartbeats = self.heartbeats();
+        Configuration {
+            etag: self.configuration_etag(),
+            monitors: monitors
+                .map(|m| (m.spec.name.clone(), Arc::clone(m)))
+                .collect(),
+            heartbeats: heartbeats
+                .map(|h| (h.spec.name.clone(), Arc::clone(h)))
+                .collect(),
+            channels: self.channels().clone(),
+            routes: self.routes().clone(),
+            silences: self.silences().to_vec(),
+            status_pages: self
+                .status_pages()
+                .values()
+                .map(|one| (one.page.id, one.page.clone()))
+                .collect(),
+            regions: self.regions().clone(),
+            shared_regions: self.shared_region_ids(),
+            project: self.project(),
+        }
+    }
+
+    /// The current etag. It is a hash of IDs and versions, so it is stable across restarts.
+    #[must_use]
+    pub fn configuration_etag(&self) -> String {
+        let mut hash = Sha256::new();
+        let mut enter = |kind: u8, id: &[u8], version: u64| {
+            hash.update([kind]);
+            hash.update((id.len() as u64).to_be_bytes());
+            hash.update(id);
+            hash.update(version.to_be_bytes());
+        };
+        for one in self.monitors() {
+            enter(b'm', one.id.as_bytes(), one.version);
+        }
+        for one in self.heartbeats() {
+            enter(b'h', one.id.as_bytes(), one.version);
+        }
+        for one in self.channels().values() {
+            enter(b'c', one.id.as_bytes(), one.version);
+        }
+        for one in self.routes().values() {
+            enter(b'r', one.id.as_bytes(), one.version);
+        }
+        for one in self.status_pages().values() {
+            enter(b's', one.page.id.as_bytes(), one.page.version);
+        }
+        // Silences have no version. The sort makes the result independent of the creation order.
+        let mut silences: Vec<&Silence> = self.silences().iter().collect();
+        silences.sort_by_key(|one| one.id);
+        for one in silences {
+            enter(b'q', format!("{one:?}").as_bytes(), 0);
+        }
+        for one in self.regions().values() {
+            enter(b'g', one.region.as_str().as_bytes(), 0);
+            let shown = one.display_name.as_deref().unwrap_or_default();
+            enter(b'd', shown.as_bytes(), 0);
+        }
+        for region in self.shared_region_ids() {
+            enter(b'u', region.as_str().as_bytes(), 0);
+        }
+        if !self.project().is_default() {
+            enter(b'p', self.project().as_bytes(), 0);
+        }
+        let digest = hash.finalize();
+        digest[..8].iter().map(|b| format!("{b:02x}")).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

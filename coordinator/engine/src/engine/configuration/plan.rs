@@ -1,0 +1,452 @@
+//! Computes the saves and removals that produce the desired configuration.
+//!
+//! References are validated against the final state, so objects can be listed in any order. An
+//! invalid object still counts as existing, so that a typo in a channel's URL does not also
+//! invalidate its routes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use vigilmon_common::heartbeat::{Heartbeat, PingToken};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::{Name, Region, composed};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
+use vigilmon_common::notify::route::{RouteDraft, RouteNames};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Project;
+use vigilmon_common::references::{Edit, Referrers, Updates, existing};
+use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::StatusPage;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::random;
+use vigilmon_store::RegionRecord;
+
+use self::watched::Watched;
+use super::{Configuration, Wanted, WantedChannel, WantedRegion};
+use crate::engine::trust::TargetPolicy;
+
+mod dependencies;
+mod ping_tokens;
+mod silences;
+mod status_pages;
+mod watched;
+
+/// Maximum length of a region's display name, in characters.
+const DISPLAY_NAME_MAX: usize = 100;
+
+/// A planned creation or update.
+#[derive(Clone, Debug)]
+pub struct Save<T> {
+    /// The stored value, or `None` for a new object.
+    pub former: Option<T>,
+    /// The new value.
+    pub now: T,
+}
+
+/// The changes to apply. Unchanged objects are only counted.
+#[derive(Clone, Debug, Default)]
+pub struct Plan {
+    /// The etag of the configuration that the plan is based on.
+    pub etag: String,
+    /// Regions to save.
+    pub regions: Vec<Save<RegionRecord>>,
+    /// Channels to save.
+    pub channels: Vec<Save<Channel>>,
+    /// Routes to save.
+    pub routes: Vec<Save<Route>>,
+    /// Monitors to save.
+    pub monitors: Vec<Save<Arc<Monitor>>>,
+    /// Monitors to remove.
+    pub gone: Vec<Arc<Monitor>>,
+    /// Heartbeats to save.
+    pub heartbeats: Vec<Save<Arc<Heartbeat>>>,
+    /// Heartbeats to remove.
+    pub gone_heartbeats: Vec<Arc<Heartbeat>>,
+    /// Status pages to save.
+    pub status_pages: Vec<Save<StatusPage>>,
+    /// Silences and maintenance windows to save.
+    pub silences: Vec<Save<Silence>>,
+    /// Records of past silences to delete, to stay within the limit.
+    pub evicted_silences: Vec<SilenceId>,
+    /// Notes for the user about entries that have no effect.
+    pub notes: Vec<String>,
+    /// Updates to other objects that refer to the removed monitors and heartbeats.
+    pub references: Updates,
+    /// The number of listed objects that need no change.
+    pub unchanged: usize,
+    /// The detail of its audit entries. Defaults to `apply`.
+    pub audit_detail: Option<String>,
+}
+
+impl Plan {
+    /// Whether there is nothing to do.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.regions.is_empty()
+            && self.channels.is_empty()
+            && self.routes.is_empty()
+            && self.monitors.is_empty()
+            && self.gone.is_empty()
+            && self.heartbeats.is_empty()
+            && self.gone_heartbeats.is_empty()
+            && self.status_pages.is_empty()
+            && self.silences.is_empty()
+    }
+
+    /// The monitors and heartbeats that it saves, with their names.
+    pub fn saved_names(&self) -> impl Iterator<Item = (MonitorId, Name)> {
+        let monitors = self.monitors.iter().map(|save| &save.now);
+        let monitors = monitors.map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.heartbeats.iter().map(|save| &save.now);
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats)
+    }
+
+    /// The monitors and heartbeats that it removes, with their names.
+    fn removed_names(&self) -> BTreeMap<MonitorId, Name> {
+        let monitors = self.gone.iter().map(|one| (one.id, one.spec.name.clone()));
+        let heartbeats = self.gone_heartbeats.iter();
+        let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
+        monitors.chain(heartbeats).collect()
+    }
+}
+
+pub(crate) struct PlanInput<'a> {
+    pub(crate) current: &'a Configuration,
+    /// The addresses that agents may check.
+    pub(crate) addresses: TargetPolicy<'a>,
+    pub(crate) now: Time,
+    pub(crate) public_url: &'a str,
+    /// Generates the ping token of a new heartbeat.
+    pub(crate) new_token: &'a dyn Fn() -> PingToken,
+    /// The project, for its minimum interval.
+    pub(crate) project: &'a Project,
+    /// Lists the quotas that a plan would exceed.
+    pub(crate) quota_problems: &'a dyn Fn(&Plan) -> Problems,
+}
+
+/// Computes the plan, or returns all problems, with paths such as `list[index].field`. They include
+/// `earlier`, the problems that the caller has already found.
+pub(crate) fn plan(
+    input: &PlanInput<'_>,
+    wanted: &Wanted,
+    earlier: Problems,
+) -> Result<Plan, Problems> {
+    let mut planner = Planner {
+        input,
+        out: Plan {
+            etag: input.current.etag.clone(),
+            ..Plan::default()
+        },
+        invalid_fields: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
+        problems: earlier,
+    };
+    let regions = planner.regions(&wanted.regions);
+    let channels = planner.channels(&wanted.channels);
+    let watched = planner.watched(wanted, &regions, &channels);
+    planner.ping_tokens(wanted, &watched);
+    planner.dependencies(wanted, &watched);
+    planner.routes(&wanted.routes, &channels, &watched);
+    planner.status_pages(&wanted.status_pages, &watched);
+    planner.silences(wanted, &channels, &watched);
+    planner.follow_removals();
+    planner
+        .problems
+        .extend((input.quota_problems)(&planner.out));
+    planner.problems.or(planner.out)
+}
+
+struct Planner<'a> {
+    input: &'a PlanInput<'a>,
+    out: Plan,
+    problems: Problems,
+    /// Fields already reported as invalid. Follow-up errors for them are suppressed.
+    invalid_fields: BTreeSet<String>,
+}
+
+/// The channels after the plan, by name for lookups and by ID for fallback chains.
+struct Channels {
+    names: BTreeMap<Name, ChannelId>,
+    all: BTreeMap<ChannelId, Channel>,
+}
+
+/// Names that routes may use.
+struct Names<'a> {
+    channels: &'a Channels,
+    watched: &'a Watched,
+}
+
+impl RouteNames for Names<'_> {
+    fn monitor(&self, reference: &str) -> Option<Name> {
+        self.watched.resolve(reference)
+    }
+
+    fn channel(&self, reference: &str) -> Option<ChannelId> {
+        self.channels.find(reference)
+    }
+}
+
+impl Channels {
+    fn find(&self, reference: &str) -> Option<ChannelId> {
+        let id = reference.parse().ok();
+        id.filter(|id| self.all.contains_key(id))
+            .or_else(|| self.names.get(&Name::parse(reference).ok()?).copied())
+    }
+}
+
+impl Planner<'_> {
+    fn regions(&mut self, wanted: &[WantedRegion]) -> Vec<Region> {
+        let existing = &self.input.current.regions;
+        let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
+        known.extend(self.input.current.shared_regions.iter().cloned());
+        let mut seen = BTreeSet::new();
+        for (index, one) in wanted.iter().enumerate() {
+            let path = format!("regions[{index}]");
+            let region = match Region::parse(&one.name) {
+                Ok(region) => region,
+                Err(error) => {
+                    let message = format!("`{}` is not a valid region name", truncate(&one.name));
+                    self.problems
+                        .add(format!("{path}.name"), message, error.to_string());
+                    continue;
+                }
+            };
+            if one.display_name.chars().count() > DISPLAY_NAME_MAX
+                || one.display_name.chars().any(char::is_control)
+            {
+                let remedy = format!("use at most {DISPLAY_NAME_MAX} characters on one line");
+                let field = format!("{path}.display_name");
+                self.problems
+                    .add(field, "is not a valid display name", remedy);
+            }
+            known.insert(region.clone());
+            if !seen.insert(region.clone()) {
+                self.report_duplicate(&path, region.as_str());
+                continue;
+            }
+            if self.input.current.shared_regions.contains(&region) {
+                self.out.unchanged += 1;
+                continue;
+            }
+            let former = existing.get(&region).cloned();
+            let record = RegionRecord {
+                region,
+                display_name: Some(composed(&one.display_name).into_owned())
+                    .filter(|name| !name.is_empty()),
+                created_at: former.as_ref().map_or(self.input.now, |f| f.created_at),
+                project: self.input.current.project,
+                private: former.as_ref().is_some_and(|f| f.private),
+            };
+            if former.as_ref() == Some(&record) {
+                self.out.unchanged += 1;
+            } else {
+                self.out.regions.push(Save {
+                    former,
+                    now: record,
+                });
+            }
+        }
+        known.into_iter().collect()
+    }
+
+    fn channels(&mut self, wanted: &[WantedChannel]) -> Channels {
+        let existing = &self.input.current.channels;
+        let mut channels = Channels {
+            names: existing.values().map(|c| (c.name.clone(), c.id)).collect(),
+            all: existing.clone(),
+        };
+        let mut seen = BTreeSet::new();
+        let mut drafts: Vec<(usize, ChannelId)> = Vec::new();
+        for (index, one) in wanted.iter().enumerate() {
+            let path = format!("channels[{index}]");
+            let Some(name) = self.name(&path, &one.name) else {
+                continue;
+            };
+            if !seen.insert(name.clone()) {
+                self.report_duplicate(&path, name.as_str());
+                continue;
+            }
+            let id = channels.names.get(&name).copied();
+            let id = id.unwrap_or_else(|| self.new_id(ChannelId::new));
+            let former = existing.get(&id);
+            let channel = Channel {
+                id,
+                name: name.clone(),
+                // A placeholder for an invalid channel, which is never saved.
+                kind: one.kind.clone().unwrap_or(ChannelKind::Inbox),
+                fallback: None,
+                time_zone: one.time_zone.clone(),
+                disabled: former.and_then(|f| f.disabled.clone()),
+                created_at: former.map_or(self.input.now, |f| f.created_at),
+                version: former.map_or(1, |f| f.version),
+                project: self.input.current.project,
+            };
+            channels.names.insert(name, id);
+            channels.all.insert(id, channel);
+            drafts.push((index, id));
+        }
+        self.fallbacks(wanted, &drafts, &mut channels);
+        for (_, id) in drafts {
+            self.save_channel(channels.all.get_mut(&id));
+        }
+        channels
+    }
+
+    /// Resolves fallbacks once all names are known, and validates the chains once all are set.
+    fn fallbacks(
+        &mut self,
+        wanted: &[WantedChannel],
+        drafts: &[(usize, ChannelId)],
+        channels: &mut Channels,
+    ) {
+        for &(index, id) in drafts {
+            let reference = wanted[index].fallback.as_str();
+            let found = channels.find(reference);
+            if !reference.is_empty() && found.is_none() {
+                self.problems.add_dangling(
+                    format!("channels[{index}].fallback"),
+                    format!("channel `{}` does not exist", truncate(reference)),
+                    "specify an existing channel, or define it in the configuration",
+                );
+            }
+            if let Some(channel) = channels.all.get_mut(&id) {
+                channel.fallback = found;
+            }
+        }
+        for &(index, id) in drafts {
+            let fallback = channels.all.get(&id).and_then(|c| c.fallback);
+            let invalid = fallback.and_then(|f| check_fallback(id, f, &channels.all).err());
+            if let Some(nested) = invalid {
+                self.problems
+                    .extend_below(&format!("channels[{index}]"), nested);
+            }
+        }
+    }
+
+    fn save_channel(&mut self, channel: Option<&mut Channel>) {
+        let Some(channel) = channel else { return };
+        let former = self.input.current.channels.get(&channel.id).cloned();
+        if former.as_ref() == Some(channel) {
+            self.out.unchanged += 1;
+            return;
+        }
+        if let Some(former) = &former {
+            channel.version = former.version + 1;
+            // Any edit re-enables a disabled channel.
+            channel.disabled = None;
+        }
+        self.out.channels.push(Save {
+            former,
+            now: channel.clone(),
+        });
+    }
+
+    fn routes(&mut self, wanted: &[RouteDraft], channels: &Channels, watched: &Watched) {
+        let names = Names { channels, watched };
+        let mut seen = BTreeSet::new();
+        for (index, draft) in wanted.iter().enumerate() {
+            let path = format!("routes[{index}]");
+            let mut route = match draft.check(&names) {
+                Ok(route) => route,
+                Err(nested) => {
+                    self.add_nested_problems(&path, nested);
+                    continue;
+                }
+            };
+            if !seen.insert(route.name.clone()) {
+                self.report_duplicate(&path, route.name.as_str());
+                continue;
+            }
+            route.project = self.input.current.project;
+            let mut stored = self.input.current.routes.values();
+            let former = stored.find(|r| r.name == route.name).cloned();
+            if let Some(former) = &former {
+                route.id = former.id;
+                route.created_at = former.created_at;
+                route.version = former.version;
+            } else {
+                route.id = self.new_id(RouteId::new);
+                route.created_at = self.input.now;
+                route.version = 1;
+            }
+            let is_unchanged = former.as_ref().is_some_and(|former| {
+                let monitors = self.without_stale(&former.monitors, watched);
+                route
+                    == Route {
+                        monitors,
+                        ..former.clone()
+                    }
+            });
+            if is_unchanged {
+                self.out.unchanged += 1;
+                continue;
+            }
+            route.version += u64::from(former.is_some());
+            self.out.routes.push(Save { former, now: route });
+        }
+    }
+
+    /// A stored matcher without the names that exist neither before nor after the plan. `export`
+    /// omits those, and their absence is not a change.
+    fn without_stale(&self, matcher: &[Name], watched: &Watched) -> Vec<Name> {
+        let exists =
+            |name: &Name| self.input.current.is_watched(name) || watched.id(name).is_some();
+        existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
+    }
+
+    fn follow_removals(&mut self) {
+        let removed = self.out.removed_names();
+        if removed.is_empty() {
+            return;
+        }
+        let after = self.input.current.with(&self.out);
+        let referrers = Referrers {
+            routes: after.routes.values().collect(),
+            silences: &after.silences,
+            status_pages: after.status_pages.values().collect(),
+            monitors: after.monitors.values().collect(),
+            heartbeats: after.heartbeats.values().collect(),
+            exists: &|name| after.is_watched(name),
+        };
+        self.out.references = referrers.follow(&Edit::Remove(removed), self.input.now);
+    }
+
+    fn name(&mut self, path: &str, text: &str) -> Option<Name> {
+        match Name::parse(text) {
+            Ok(name) => Some(name),
+            Err(error) => {
+                let message = format!("`{}` is not a valid name", truncate(text));
+                self.problems
+                    .add(format!("{path}.name"), message, error.to_string());
+                None
+            }
+        }
+    }
+
+    fn add_nested_problems(&mut self, path: &str, nested: Problems) {
+        let mut all = Problems::none();
+        all.extend_below(path, nested);
+        for problem in all.as_slice() {
+            if !self.invalid_fields.contains(&problem.field) {
+                self.problems.extend(problem.clone().into());
+            }
+        }
+    }
+
+    fn report_duplicate(&mut self, path: &str, name: &str) {
+        let message = format!("duplicate name `{name}`");
+        self.problems
+            .add(format!("{path}.name"), message, "use each name only once");
+    }
+
+    fn new_id<I>(&self, make: impl FnOnce(Time, [u8; 10]) -> I) -> I {
+        let (at, random) = random::for_id(self.input.now);
+        make(at, random)
+    }
+}
+
+/// Truncates user input for an error message.
+fn truncate(text: &str) -> String {
+    text.chars().take(60).collect()
+}

@@ -1,0 +1,120 @@
+//! State shared by the owner tasks: stores, clock, session table, notifier and event stream.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use async_trait::async_trait;
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
+use vigilmon_store::Stores;
+
+use super::accounts::SharedAccounts;
+use super::applied::AppliedWatermark;
+use super::dependencies::Ancestors;
+use super::dispatch::Dispatch;
+use super::events::Events;
+use super::mailings::SharedMailings;
+use super::older_marks::OlderMarksCache;
+use super::projects::Projects;
+use super::statuses::StatusCache;
+use super::uptime::SharedUptime;
+use crate::metrics::Metrics;
+use crate::notify::Waiting;
+
+/// Receives outbox entries once they are committed.
+#[async_trait]
+pub trait Notifier: Send + Sync {
+    /// These entries are new, or their channel can be retried. Must not block.
+    fn added(&self, rows: Vec<Row>);
+
+    /// A channel's settings or enabled state may have changed. Must not block.
+    fn channel_changed(&self, channel: &Channel);
+
+    /// A silence may have ended early. Must not block.
+    fn silence_ended(&self) {}
+
+    /// Dependency holds on these incidents' pending entries may have ended. Must not block.
+    fn holds_changed(&self, _incidents: Vec<IncidentId>) {}
+
+    /// A channel's pending entries, ordered by due time. `None` if the notifier does not respond.
+    async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;
+}
+
+/// Discards outbox entries, for tests that do not involve notifications.
+pub struct NoopNotifier;
+
+#[async_trait]
+impl Notifier for NoopNotifier {
+    fn added(&self, _rows: Vec<Row>) {}
+
+    fn channel_changed(&self, _channel: &Channel) {}
+
+    async fn waiting(&self, _channel: ChannelId) -> Option<Vec<Waiting>> {
+        Some(Vec::new())
+    }
+}
+
+/// Allocates outbox entry IDs, which keep increasing across restarts.
+#[derive(Debug)]
+pub(crate) struct OutboxIds(AtomicU64);
+
+impl OutboxIds {
+    /// Continues after the highest ID ever stored.
+    pub(crate) fn above(newest: u64) -> Self {
+        Self(AtomicU64::new(newest + 1))
+    }
+
+    pub(crate) fn next(&self) -> u64 {
+        self.0.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct EngineContext {
+    pub(crate) stores: Stores,
+    pub(crate) clock: SharedClock,
+    pub(crate) epoch: Epoch,
+    pub(crate) constants: Arc<Constants>,
+    pub(crate) dispatch: Arc<Dispatch>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) applied: AppliedWatermark,
+    pub(crate) outbox_ids: Arc<OutboxIds>,
+    pub(crate) notifier: Arc<dyn Notifier>,
+    pub(crate) projects: Projects,
+    pub(crate) accounts: SharedAccounts,
+    pub(crate) mailings: SharedMailings,
+    /// Monitors whose failing regions are outvoted by the others. Usually empty.
+    pub(crate) outvoted: StatusCache<Vec<Outvoted>>,
+    /// The state of the monitors that others may depend on.
+    pub(crate) ancestors: Ancestors,
+    /// Observed time and downtime of the last 90 days.
+    pub(crate) uptime: SharedUptime,
+    pub(super) older_marks: OlderMarksCache,
+    /// The agents' address policy, if the coordinator knows it.
+    pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
+    /// Publishes events to watch streams.
+    pub(crate) events: Events,
+}
+
+impl EngineContext {
+    pub(crate) fn monitor_state(
+        &self,
+        monitor: &Monitor,
+        durable: Durable,
+        now: Time,
+    ) -> MonitorState {
+        MonitorState::with_constants(
+            monitor,
+            durable,
+            self.epoch,
+            Arc::clone(&self.constants),
+            now,
+        )
+    }
+}

@@ -1,0 +1,277 @@
+//! Handles agent connections and disconnections, and the fleet owner's periodic tick.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use vigilmon_common::decide::AgentStatus;
+use vigilmon_common::id::{AgentId, SessionId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
+use vigilmon_common::session::assignment::Snapshot;
+use vigilmon_common::time::Time;
+use vigilmon_store::{AgentRecord, Change};
+
+use super::assign::Reassigned;
+use super::{Failure, Fleet, ProjectFleet};
+use crate::engine::command::{Arrival, CommandError, owner_of};
+use crate::engine::directory::{AgentView, Key};
+use crate::engine::dispatch::ToAgent;
+use crate::engine::owner::{AgentStatusChange, ShardMessage};
+
+impl Fleet {
+    /// The periodic work: reassigns the monitors of lost agents, and reviews the system incidents.
+    pub(super) async fn tick(&mut self) -> anyhow::Result<()> {
+        self.follow_clock();
+        self.forget_removed_projects().await;
+        let now = self.context.clock.now();
+        // Reassigning here and not in `disconnect` moves nothing when all sessions close together.
+        for region in self.assignments.outdated_regions(now) {
+            let owner = self.context.projects.owner(&Key::Region(region.clone()));
+            let mut fleet = self.in_project(owner);
+            let reassigned = fleet.reassign_region(&region, now);
+            if !reassigned.changes.is_empty() {
+                log_rejection(fleet.commit(reassigned.changes.clone()).await)?;
+                fleet.announce(reassigned).await;
+            }
+        }
+        for project in self.health.with_agents() {
+            let mut fleet = self.in_project(project);
+            log_rejection(fleet.record_departures(now).await)?;
+            log_rejection(fleet.remove_departed(now).await)?;
+            log_rejection(fleet.review_clock_skew(now).await)?;
+            log_rejection(fleet.review_overload(now).await)?;
+            fleet.log_capacity();
+        }
+        self.publish_declines().await;
+        log_rejection(self.review_presence(now).await)?;
+        log_rejection(self.review_quarantine(now).await)?;
+        log_rejection(self.review_mailings(now).await)?;
+        log_rejection(self.review_all_unjudged(now).await)
+    }
+}
+
+impl ProjectFleet<'_> {
+    /// Opens the session of an agent in one of the project's own regions.
+    pub(crate) async fn connect(
+        &mut self,
+        arrival: Arrival,
+        sender: mpsc::Sender<ToAgent>,
+    ) -> Result<Snapshot, Failure> {
+        let now = self.context.clock.now();
+        let agent = arrival.agent();
+        let revoked = {
+            let directory = self.directory.read();
+            let token = directory.agent_token_by_id(arrival.token);
+            token.is_none_or(|t| t.revoked_at.is_some())
+                || !directory.regions().contains_key(&arrival.region)
+        };
+        if revoked {
+            return Err(CommandError::Refused {
+                message: "the agent's token was revoked".to_owned(),
+                hint: "create a new token with `vigilmon agent token add --join`".to_owned(),
+            }
+            .into());
+        }
+        let former = self.directory.read().agents().get(&agent).cloned();
+        if former
+            .as_ref()
+            .is_some_and(|f| f.record.revoked_at.is_some())
+        {
+            return Err(CommandError::Refused {
+                message: format!("agent {} was revoked", arrival.name),
+                hint: "start it with a different name or a new token".to_owned(),
+            }
+            .into());
+        }
+        if former.is_none() {
+            self.check_quotas(&[Change::PutAgent(self.record(&arrival, None, now))])?;
+            self.remove_surplus().await?;
+        }
+        self.assignments.connect(agent, &arrival.region, now);
+        let capabilities_changed = self
+            .assignments
+            .set_capabilities(agent, &arrival.capabilities);
+        let outdated = self.assignments.outdated_regions(now);
+        let mut reassigned = Reassigned::default();
+        if capabilities_changed || outdated.contains(&arrival.region) {
+            reassigned = self.reassign_region(&arrival.region, now);
+        }
+        let record = self.record(&arrival, former.as_ref(), now);
+        let mut changes = vec![Change::PutAgent(record.clone())];
+        changes.extend(reassigned.changes.iter().cloned());
+        self.commit(changes).await?;
+        self.register_session(&arrival, record, sender, now);
+        // The snapshot below already includes this agent's changes, so its delta would not apply.
+        reassigned.deltas.retain(|(to, _)| *to != agent);
+        // Announce the unassigned agents first, because the new agent replaces them.
+        self.announce(reassigned).await;
+        self.publish_agent_status(agent, AgentStatus::Connected)
+            .await;
+        self.update_presence(&arrival.region, now).await?;
+        tracing::info!(%agent, name = %arrival.name, region = %arrival.region, "agent connected");
+        Ok(self.assignments.snapshot(agent))
+    }
+
+    fn record(&self, arrival: &Arrival, former: Option<&AgentView>, now: Time) -> AgentRecord {
+        AgentRecord {
+            project: self.project.id,
+            id: arrival.agent(),
+            name: arrival.name.clone(),
+            region: arrival.region.clone(),
+            token: arrival.token,
+            first_seen: former.map_or(now, |f| f.record.first_seen),
+            last_seen: now,
+            build: arrival.build.clone(),
+            capabilities: arrival.capabilities.clone(),
+            revision: self.assignments.revision_of(arrival.agent()),
+            lost_at: None,
+            revoked_at: None,
+        }
+    }
+
+    fn register_session(
+        &self,
+        arrival: &Arrival,
+        record: AgentRecord,
+        sender: mpsc::Sender<ToAgent>,
+        now: Time,
+    ) {
+        let (agent, session) = (record.id, arrival.session);
+        let revision = self.assignments.revision_of(agent);
+        self.context
+            .dispatch
+            .register(agent, session, revision, sender);
+        let mut view = AgentView::lost(record, now);
+        view.session = Some(session);
+        view.monitors = self.assignments.count(agent);
+        let mut directory = self.directory.write();
+        let mut had_session = false;
+        if let Some(former) = directory.agents_mut().remove(&agent) {
+            had_session = former.session.is_some();
+            view.takeovers = former.takeovers;
+            view.clock = former.clock;
+            view.clock.reconnected();
+        }
+        view.takeovers.connected(arrival.boot, had_session, now);
+        directory.agents_mut().insert(agent, view);
+    }
+
+    /// An agent's complete assignment and its revision.
+    pub(crate) fn snapshot(&self, agent: AgentId) -> Snapshot {
+        self.assignments.snapshot(agent)
+    }
+
+    /// Handles the end of an agent's session.
+    pub(crate) async fn disconnect(
+        &mut self,
+        agent: AgentId,
+        session: SessionId,
+    ) -> Result<(), Failure> {
+        let was_live = {
+            let directory = self.directory.read();
+            directory
+                .agents()
+                .get(&agent)
+                .is_some_and(|a| a.session == Some(session))
+        };
+        self.context.dispatch.unregister(agent, session);
+        if !was_live {
+            return Ok(());
+        }
+        let now = self.context.clock.now();
+        let record = {
+            let mut directory = self.directory.write();
+            let Some(view) = directory.agents_mut().get_mut(&agent) else {
+                return Ok(());
+            };
+            view.session = None;
+            view.since = now;
+            view.record.last_seen = now;
+            view.record.lost_at = Some(now);
+            view.record.clone()
+        };
+        tracing::info!(%agent, name = %record.name, region = %record.region, "agent disconnected");
+        let region = record.region.clone();
+        self.assignments.set_agent(agent, &region, Some(now));
+        self.commit(vec![Change::PutAgent(record)]).await?;
+        self.publish_agent_status(agent, AgentStatus::Lost(now))
+            .await;
+        self.update_presence(&region, now).await?;
+        self.changed();
+        Ok(())
+    }
+
+    /// Reassigns all monitors of one of the project's own regions, including those of other projects.
+    pub(super) fn reassign_region(&mut self, region: &Region, now: Time) -> Reassigned {
+        let projects = match self.project.id.is_default() {
+            true => self.context.projects.all(),
+            false => vec![Arc::clone(&self.project)],
+        };
+        let mut monitors: Vec<Arc<Monitor>> = Vec::new();
+        for project in projects {
+            let directory = project.directory.read();
+            let all = directory.monitors();
+            monitors.extend(all.filter(|m| m.spec.regions.contains(region)).cloned());
+        }
+        self.assignments.reassign_region(region, &monitors, now)
+    }
+
+    /// Sends a reassignment to the shard owners, and then to the agents.
+    pub(super) async fn announce(&mut self, reassigned: Reassigned) {
+        let mut changes: Vec<Vec<AgentStatusChange>> =
+            self.owners.iter().map(|_| Vec::new()).collect();
+        for change in reassigned.status_changes {
+            let owner = owner_of(change.monitor, self.owners.len());
+            changes[owner].push(change);
+        }
+        for (owner, changes) in self.owners.iter().zip(changes) {
+            if !changes.is_empty() {
+                // Sending fails only while the engine is stopping.
+                let _ = owner.send(ShardMessage::AgentStatus(changes)).await;
+            }
+        }
+        for (agent, delta) in reassigned.deltas {
+            self.update_monitor_count(agent);
+            self.context.dispatch.send_delta(agent, delta);
+        }
+        self.changed();
+    }
+
+    /// The agent can belong to another project than the monitors that were reassigned.
+    fn update_monitor_count(&self, agent: AgentId) {
+        let Some(region) = self.assignments.region_of(agent) else {
+            return;
+        };
+        let owner = self.context.projects.owner(&Key::Region(region.clone()));
+        if let Some(view) = owner.directory.write().agents_mut().get_mut(&agent) {
+            view.monitors = self.assignments.count(agent);
+        }
+        if owner.id != self.project.id {
+            owner.notify_pages();
+        }
+    }
+
+    pub(super) async fn publish_agent_status(&mut self, agent: AgentId, status: AgentStatus) {
+        let moved = self.assignments.statuses(agent, status);
+        self.announce(Reassigned {
+            status_changes: moved,
+            ..Reassigned::default()
+        })
+        .await;
+    }
+}
+
+/// For internal operations, which have no caller: logs a rejection and propagates a store failure.
+pub(super) fn log_rejection(result: Result<(), Failure>) -> anyhow::Result<()> {
+    match result {
+        Ok(()) => Ok(()),
+        Err(Failure::Store(error)) => Err(error),
+        Err(Failure::Rejected(error)) => {
+            tracing::warn!(%error, "internal operation rejected");
+            Ok(())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

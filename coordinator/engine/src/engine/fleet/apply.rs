@@ -1,0 +1,250 @@
+//! Applies a configuration plan atomically, in one commit.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::time::Time;
+use vigilmon_store::Change;
+
+use super::references::reference_changes;
+use super::{Failure, ProjectFleet};
+use crate::engine::audit;
+use crate::engine::command::{Actor, CommandError, Object};
+use crate::engine::configuration::{Plan, Save};
+use crate::engine::heartbeats::HeartbeatMessage;
+use crate::engine::owner::ShardMessage;
+
+impl ProjectFleet<'_> {
+    /// Drafts are not validated again, because a matching etag shows that the plan is still
+    /// current.
+    pub(crate) async fn apply_plan(&mut self, by: &Actor, mut plan: Plan) -> Result<(), Failure> {
+        if self.directory.read().configuration_etag() != plan.etag {
+            return Err(CommandError::Conflict {
+                object: Object::Configuration,
+                reference: self.project_name(),
+            }
+            .into());
+        }
+        if plan.is_empty() {
+            return Ok(());
+        }
+        for save in &plan.regions {
+            self.context
+                .projects
+                .check_region_id(self.project.id, &save.now.region)?;
+        }
+        for save in &plan.status_pages {
+            self.context.projects.check_unique(&save.now)?;
+        }
+        // The etag does not cover other projects, which may have taken a token since.
+        for token in plan.heartbeats.iter().flat_map(|save| &save.now.tokens) {
+            let projects = &self.context.projects;
+            projects
+                .check_ping_token(self.project.id, &token.digest)
+                .map_err(Problems::from)?;
+        }
+        for save in plan
+            .silences
+            .iter_mut()
+            .filter(|save| save.former.is_none())
+        {
+            save.now.created_by.clone_from(&by.name);
+        }
+        let mut changes = plan_changes(by, &plan, self.context.clock.now());
+        self.check_quotas(&changes)?;
+        self.check_maintenance_limit(plan.silences.iter().map(|save| &save.now))?;
+        self.close_monitors(&plan.gone).await?;
+        let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
+        let now = self.context.clock.now();
+        let to_remove: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
+        let saved = plan.monitors.iter().map(|save| &save.now);
+        let mut reassigned = self.assignments.reassign(saved, &to_remove, now);
+        changes.append(&mut reassigned.changes);
+        self.commit(changes).await?;
+        for save in &plan.heartbeats {
+            let saved = HeartbeatMessage::Saved(Arc::clone(&save.now));
+            self.send_to_heartbeat_owner(saved).await;
+        }
+        self.apply_to_directory(&plan);
+        if plan.silences.iter().any(|save| save.former.is_some()) {
+            // An edit can release held notifications.
+            self.context.notifier.silence_ended();
+        }
+        self.delete_pings(closed).await?;
+        for save in &plan.channels {
+            self.context.notifier.channel_changed(&save.now);
+        }
+        for save in &plan.monitors {
+            let saved = ShardMessage::Saved(Arc::clone(&save.now));
+            self.send_to_owner(save.now.id, saved).await;
+        }
+        self.update_dependents(&plan.references).await;
+        let saved = plan
+            .monitors
+            .iter()
+            .map(|save| (Some(&*save.now), save.former.as_deref()));
+        let to_remove = plan.gone.iter().map(|to_remove| (None, Some(&**to_remove)));
+        self.count_monitors(saved.chain(to_remove), now).await?;
+        self.announce(reassigned).await;
+        Ok(())
+    }
+
+    pub(crate) async fn audit_secret_export(&mut self, by: &Actor) -> Result<(), Failure> {
+        let (action, now) = ("configuration.export", self.context.clock.now());
+        let entry = audit::entry(
+            by,
+            action,
+            "configuration",
+            &self.project_name(),
+            "with secrets",
+            now,
+        );
+        self.commit(vec![entry]).await
+    }
+
+    /// Resolves the open incidents of monitors that are about to be removed.
+    pub(super) async fn close_monitors(&self, to_remove: &[Arc<Monitor>]) -> Result<(), Failure> {
+        let mut waiting = Vec::with_capacity(to_remove.len());
+        for monitor in to_remove {
+            let (done, closed) = oneshot::channel();
+            let removed = ShardMessage::Removed {
+                monitor: monitor.id,
+                done,
+            };
+            self.send_to_owner(monitor.id, removed).await;
+            waiting.push(closed);
+        }
+        for closed in waiting {
+            closed.await.map_err(|_| CommandError::stopping())?;
+        }
+        Ok(())
+    }
+
+    fn apply_to_directory(&self, plan: &Plan) {
+        let mut directory = self.directory.write();
+        for save in &plan.regions {
+            directory.put_region(save.now.clone());
+        }
+        for save in &plan.channels {
+            directory.put_channel(save.now.clone());
+        }
+        for save in &plan.routes {
+            directory.put_route(save.now.clone());
+        }
+        for save in &plan.status_pages {
+            directory.put_status_page(save.now.clone());
+        }
+        for to_remove in &plan.gone {
+            directory.remove_monitor(to_remove.id);
+        }
+        for save in &plan.monitors {
+            directory.put_monitor(Arc::clone(&save.now));
+        }
+        for to_remove in &plan.gone_heartbeats {
+            directory.remove_heartbeat(to_remove.id);
+        }
+        for save in &plan.heartbeats {
+            directory.put_heartbeat(Arc::clone(&save.now));
+        }
+        for id in &plan.evicted_silences {
+            directory.remove_silence(*id);
+        }
+        for save in &plan.silences {
+            directory.put_silence(save.now.clone());
+        }
+        directory.put_references(&plan.references);
+        drop(directory);
+        match plan.regions.is_empty() {
+            true => self.publish_directory(),
+            false => self.publish_regions(),
+        }
+    }
+}
+
+/// The plan's store changes, each object with its audit entries.
+pub(crate) fn plan_changes(by: &Actor, plan: &Plan, now: Time) -> Vec<Change> {
+    let mut changes = Vec::new();
+    let detail = plan.audit_detail.as_deref().unwrap_or("apply");
+    let mut enter = |change: Change, kind: &str, actions: &[&str], id: String, name: &str| {
+        changes.push(change);
+        let object = format!("{kind} {id}");
+        for action in actions {
+            changes.push(audit::entry(
+                by,
+                &format!("{kind}.{action}"),
+                &object,
+                name,
+                detail,
+                now,
+            ));
+        }
+    };
+    for save in &plan.regions {
+        let id = save.now.region.to_string();
+        let verb = if save.former.is_some() { "set" } else { "add" };
+        let change = Change::PutRegion(save.now.clone());
+        enter(change, "region", &[verb], id.clone(), &id);
+    }
+    for save in &plan.channels {
+        let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
+        let change = Change::PutChannel(Box::new(save.now.clone()));
+        enter(change, "channel", &[action(save)], id, name);
+    }
+    for save in &plan.routes {
+        let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
+        let change = Change::PutRoute(Box::new(save.now.clone()));
+        enter(change, "route", &[action(save)], id, name);
+    }
+    for save in &plan.monitors {
+        let (id, name) = (save.now.id.to_string(), save.now.spec.name.as_str());
+        let change = Change::PutMonitor(Box::new(Monitor::clone(&save.now)));
+        let actions = audit::monitor_actions(save.former.as_deref(), &save.now);
+        enter(change, "monitor", &actions, id, name);
+    }
+    for to_remove in &plan.gone {
+        let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
+        let change = Change::RemoveMonitor(to_remove.id);
+        enter(change, "monitor", &["remove"], id, name);
+    }
+    for save in &plan.heartbeats {
+        let (id, name) = (save.now.id.to_string(), save.now.spec.name.as_str());
+        let change = Change::PutHeartbeat(Box::new(Heartbeat::clone(&save.now)));
+        let actions = audit::heartbeat_actions(save.former.as_deref(), &save.now);
+        enter(change, "heartbeat", &actions, id, name);
+    }
+    for to_remove in &plan.gone_heartbeats {
+        let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
+        let change = Change::RemoveHeartbeat(to_remove.id);
+        enter(change, "heartbeat", &["remove"], id, name);
+    }
+    for save in &plan.status_pages {
+        let (id, name) = (save.now.id.to_string(), save.now.slug.as_str());
+        let change = Change::PutStatusPage(Box::new(save.now.clone()));
+        enter(change, "status_page", &[action(save)], id, name);
+    }
+    for save in &plan.silences {
+        let (id, name) = (save.now.id.to_string(), save.now.name());
+        let change = Change::PutSilence(Box::new(save.now.clone()));
+        enter(change, save.now.kind(), &[action(save)], id, &name);
+    }
+    changes.extend(
+        plan.evicted_silences
+            .iter()
+            .copied()
+            .map(Change::RemoveSilence),
+    );
+    changes.extend(reference_changes(by, &plan.references, detail, now));
+    changes
+}
+
+fn action<T>(save: &Save<T>) -> &'static str {
+    if save.former.is_some() {
+        "update"
+    } else {
+        "create"
+    }
+}

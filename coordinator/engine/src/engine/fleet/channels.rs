@@ -1,0 +1,260 @@
+//! Commands that manage and test channels, and resend their notifications.
+
+use vigilmon_common::fleet::system::project_key;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::identity::resent_warning_id;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
+use vigilmon_common::notify::plan::test_row;
+use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::references::Edit;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::random;
+use vigilmon_store::{Change, DeliveryRecord};
+
+use super::{Failure, ProjectFleet};
+use crate::engine::audit;
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
+
+/// A new outbox entry that repeats a finished delivery with the same idempotency key and body. It
+/// sends no fallback copy.
+fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
+    let is_test = record.is_test();
+    let message = record.message?;
+    let subject = match record.incident {
+        Some(incident) => RowSubject::Incident(incident),
+        None if is_test => RowSubject::Test(record.key.clone()),
+        None => RowSubject::Warning(resent_warning_id(&record.key)),
+    };
+    Some(Row {
+        purpose: message.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
+        event: record.event,
+        body: message.body,
+        region_names: message.region_names,
+        recipients: Recipients {
+            only: record.receiver,
+            without: Vec::new(),
+        },
+        ..Row::new(id, record.key, (subject, message.seq), record.channel, now)
+    })
+}
+
+impl ProjectFleet<'_> {
+    pub(crate) async fn create_channel(
+        &mut self,
+        by: &Actor,
+        name: Name,
+        kind: ChannelKind,
+        options: ChannelOptions,
+    ) -> Result<Channel, Failure> {
+        self.check_channel_name_available(&name, None)?;
+        let now = self.context.clock.now();
+        let (at, random) = random::for_id(now);
+        let id = ChannelId::new(at, random);
+        let fallback = self
+            .directory
+            .read()
+            .find_fallback(id, options.fallback.as_deref())?;
+        let channel = Channel {
+            id,
+            name,
+            kind,
+            fallback,
+            time_zone: options.time_zone.unwrap_or_default(),
+            disabled: None,
+            created_at: now,
+            version: 1,
+            project: self.project.id,
+        };
+        self.save_channel(by, "channel.create", channel).await
+    }
+
+    pub(crate) async fn update_channel(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        name: Option<Name>,
+        kind: Option<ChannelKind>,
+        options: ChannelOptions,
+        etag: Option<u64>,
+    ) -> Result<Channel, Failure> {
+        let mut channel = self.find_channel(reference)?;
+        let former = channel.name.clone();
+        check_etag(etag, channel.version, Object::Channel, reference)?;
+        if let Some(name) = name {
+            self.check_channel_name_available(&name, Some(channel.id))?;
+            channel.name = name;
+        }
+        if let Some(kind) = kind {
+            channel.kind = kind;
+        }
+        if let Some(time_zone) = options.time_zone {
+            channel.time_zone = time_zone;
+        }
+        if let Some(fallback) = options.fallback {
+            let wanted = Some(fallback.as_str()).filter(|f| !f.is_empty());
+            channel.fallback = self.directory.read().find_fallback(channel.id, wanted)?;
+        }
+        channel.disabled = None;
+        channel.version += 1;
+        let saved = self.save_channel(by, "channel.update", channel).await?;
+        if saved.name != former {
+            self.resolve_channel_failing(&former, self.context.clock.now())
+                .await?;
+        }
+        Ok(saved)
+    }
+
+    /// Resolves the `channel_failing` incident of a name that is no longer used and so cannot
+    /// recover.
+    async fn resolve_channel_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
+        let key = project_key(self.project.id, ReasonCode::ChannelFailing, name.as_str());
+        self.close_system(&key, now).await
+    }
+
+    pub(crate) async fn remove_channel(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+    ) -> Result<(), Failure> {
+        let channel = self.find_channel(reference)?;
+        let users = self.directory.read().users_of_channel(channel.id);
+        if !users.is_empty() {
+            return Err(CommandError::Refused {
+                message: format!("channel `{}` is used by {}", channel.name, users.join(", ")),
+                hint: "remove these references first".to_owned(),
+            }
+            .into());
+        }
+        let now = self.context.clock.now();
+        let object = format!("channel {}", channel.id);
+        let mut changes = vec![
+            Change::RemoveChannel(channel.id),
+            audit::entry(
+                by,
+                "channel.remove",
+                &object,
+                channel.name.as_str(),
+                "",
+                now,
+            ),
+        ];
+        let updates = self.follow(by, &Edit::RemoveChannel(channel.id), &mut changes, now);
+        self.commit(changes).await?;
+        self.directory.write().remove_channel(channel.id);
+        self.publish_references(&updates);
+        self.resolve_channel_failing(&channel.name, now).await
+    }
+
+    pub(crate) async fn test_channel(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+    ) -> Result<String, Failure> {
+        let channel = self.find_channel(reference)?;
+        let now = self.context.clock.now();
+        let nonce = format!("{:016x}", random::number());
+        let row = test_row(channel.id, &nonce, self.context.outbox_ids.next(), now);
+        let key = row.key.clone();
+        let object = format!("channel {}", channel.id);
+        let changes = vec![
+            Change::PutRow(Box::new(row.clone())),
+            audit::entry(by, "channel.test", &object, channel.name.as_str(), "", now),
+        ];
+        self.commit(changes).await?;
+        self.context.notifier.added(vec![row]);
+        Ok(key)
+    }
+
+    /// Queues a finished delivery again, with the same idempotency key.
+    pub(crate) async fn resend_delivery(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        record: DeliveryRecord,
+    ) -> Result<u64, Failure> {
+        let channel = self.find_channel(reference)?;
+        let now = self.context.clock.now();
+        let id = self.context.outbox_ids.next();
+        let Some(row) = resend_entry(record, id, now) else {
+            return Err(CommandError::Refused {
+                message: "the content of this notification is not stored".to_owned(),
+                hint: "run `vigilmon incident show` to see what happened".to_owned(),
+            }
+            .into());
+        };
+        let object = format!("channel {}", channel.id);
+        let name = channel.name.as_str();
+        let changes = vec![
+            Change::PutRow(Box::new(row.clone())),
+            audit::entry(by, "channel.resend", &object, name, &row.key, now),
+        ];
+        self.commit(changes).await?;
+        self.context.notifier.added(vec![row]);
+        Ok(id)
+    }
+
+    pub(crate) async fn disable_channel(
+        &mut self,
+        id: ChannelId,
+        why: String,
+    ) -> Result<(), Failure> {
+        let found = self.directory.read().channels().get(&id).cloned();
+        let Some(mut channel) = found.filter(|c| c.disabled.is_none()) else {
+            return Ok(());
+        };
+        tracing::warn!(channel = %channel.name, reason = why, "channel disabled");
+        channel.disabled = Some(why);
+        channel.version += 1;
+        self.save_channel(&Actor::coordinator(), "channel.disable", channel)
+            .await?;
+        Ok(())
+    }
+
+    async fn save_channel(
+        &mut self,
+        by: &Actor,
+        action: &str,
+        channel: Channel,
+    ) -> Result<Channel, Failure> {
+        let now = self.context.clock.now();
+        let object = format!("channel {}", channel.id);
+        let kind = channel.kind.as_str();
+        let changes = vec![
+            Change::PutChannel(Box::new(channel.clone())),
+            audit::entry(by, action, &object, channel.name.as_str(), kind, now),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_channel(channel.clone());
+        self.publish_directory();
+        self.context.notifier.channel_changed(&channel);
+        Ok(channel)
+    }
+
+    fn find_channel(&self, reference: &str) -> Result<Channel, CommandError> {
+        let directory = self.directory.read();
+        let found = directory.channel(reference).cloned();
+        found.ok_or_else(|| not_found(Object::Channel, reference))
+    }
+
+    fn check_channel_name_available(
+        &self,
+        name: &Name,
+        own: Option<ChannelId>,
+    ) -> Result<(), CommandError> {
+        let directory = self.directory.read();
+        let taken = directory
+            .channels()
+            .values()
+            .any(|c| c.name == *name && Some(c.id) != own);
+        if taken {
+            let name = name.as_str().to_owned();
+            return Err(CommandError::Exists {
+                object: Object::Channel,
+                name,
+            });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,263 @@
+//! Creates the mailings of status pages, and commits their progress.
+//!
+//! None of these commits wakes the dashboard, because there is one for every email.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::status_page::PublicStatus;
+use vigilmon_common::status_page::mailing::{
+    Delivery, EntryStatus, Job, Mailings, Observation, Outcome,
+};
+use vigilmon_common::time::Time;
+use vigilmon_store::Change;
+
+use super::{Failure, Fleet, ProjectFleet};
+use crate::engine::mailings::{EmailResult, PageMailings, SubscriberEmail};
+use crate::engine::{PublicPage, Standing};
+
+/// How often a page without an outage is reviewed while nothing changes in its project.
+const IDLE_REVIEW: Duration = Duration::from_mins(1);
+/// How often an exhausted quota is checked again. An operator may raise it at any time.
+const QUOTA_RECHECK: Duration = Duration::from_secs(5);
+
+impl Fleet {
+    /// Reviews the pages whose subscribers may have to be notified.
+    pub(super) async fn review_mailings(&mut self, now: Time) -> Result<(), Failure> {
+        let mut pending = 0;
+        let mut pages = Vec::new();
+        for (id, page) in self.context.mailings.lock().iter() {
+            pending += page.mailings.jobs.len();
+            pages.push((*id, page.project, page.reviewed));
+        }
+        let gauge = &self.context.metrics.mailings.pending;
+        gauge.set(i64::try_from(pending).unwrap_or(i64::MAX));
+        for (id, project, (changes, idle_until)) in pages {
+            let project = self.context.projects.get(project);
+            let has_changed = *project.changed.borrow() != changes;
+            if has_changed || idle_until <= now {
+                self.in_project(project).review_page(id).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ProjectFleet<'_> {
+    /// Creates jobs for the page's new events.
+    pub(crate) async fn review_page(&self, id: StatusPageId) -> Result<(), Failure> {
+        let (changes, now) = (*self.project.changed.borrow(), self.context.clock.now());
+        let shared = &self.context.mailings;
+        let state = shared.with(id, |it| (Arc::clone(&it.mailings), it.progress.clone()));
+        let (Some(public), Some((former, progress))) = (self.public_page(id), state) else {
+            return Ok(());
+        };
+        let mut watched = public.page.watched();
+        // A monitor may be listed in several groups.
+        let mut seen = BTreeSet::new();
+        watched.retain(|id| seen.insert(*id));
+        let entries = self.entry_statuses(&watched, now);
+        let windows = self.project.announcements(&watched, now);
+        let has_subscribers = self.directory.read().subscribers(id).confirmed_count() > 0;
+        let observation = Observation {
+            has_subscribers,
+            notify_after: public.page.notify_after,
+            posts: &public.posts,
+            entries: &entries,
+            windows: &windows,
+        };
+        let mut mailings = Mailings::clone(&former);
+        let dropped = mailings.review(&observation, &progress, now);
+        for job in &mut mailings.jobs {
+            if job.number > former.last_job {
+                self.project.exclude_maintenance(&mut job.event, now);
+            }
+        }
+        let is_failing =
+            |it: &EntryStatus| matches!(it.status, PublicStatus::Down | PublicStatus::Maintenance);
+        let is_idle = mailings.tracker.outages.is_empty() && !entries.iter().any(is_failing);
+        let idle_until = match is_idle {
+            true => now + IDLE_REVIEW,
+            false => Time::EPOCH,
+        };
+        shared.with(id, |it| it.reviewed = (changes, idle_until));
+        if mailings != *former {
+            let has_new_jobs = mailings.last_job > former.last_job;
+            self.save_mailings(id, mailings, None).await?;
+            if has_new_jobs {
+                shared.wake(id, false);
+            }
+        }
+        if dropped > 0 {
+            let status_page = public.page.slug.as_str();
+            tracing::warn!(
+                status_page,
+                dropped,
+                "too many pending mailings, dropping the oldest"
+            );
+            self.context.metrics.mailings.dropped.inc_by(dropped as u64);
+        }
+        Ok(())
+    }
+
+    /// Selects the page's next email and counts it toward the quota. If there is none, the page is not
+    /// due until that can change.
+    pub(crate) async fn next_email(
+        &mut self,
+        id: StatusPageId,
+    ) -> Result<Option<SubscriberEmail>, Failure> {
+        let (shared, now) = (self.context.mailings.clone(), self.context.clock.now());
+        let Some(page) = self.public_page(id) else {
+            shared.lock().remove(&id);
+            return Ok(None);
+        };
+        let selected = {
+            let directory = self.directory.read();
+            let subscribers = directory.subscribers(id);
+            let selected = shared.with(id, |state| state.select(&page, subscribers, now));
+            selected
+                .flatten()
+                .and_then(|(number, job)| Some((subscribers.get(number)?.clone(), job)))
+        };
+        self.remove_finished_jobs(&page).await?;
+        let Some((subscriber, job)) = selected else {
+            return Ok(None);
+        };
+        let count = self.directory.read().emails();
+        match self.project.settings().reserve_subscriber_email(count, now) {
+            Ok(count) => self.save_email_count(count).await?,
+            Err(exceeded) => {
+                shared.with(id, |it| {
+                    it.due_at = Some(now + QUOTA_RECHECK);
+                    it.stall(exceeded.to_string());
+                });
+                return Ok(None);
+            }
+        }
+        Ok(Some(SubscriberEmail {
+            page,
+            subscriber,
+            job,
+            reserved_at: now,
+            is_trusted: self.project.settings().trusted,
+        }))
+    }
+
+    /// Commits the result of an email, and returns it to the quota unless it was sent.
+    pub(crate) async fn finish_email(
+        &mut self,
+        email: SubscriberEmail,
+        result: EmailResult,
+    ) -> Result<(), Failure> {
+        let is_sent = matches!(result, EmailResult::Answered(Outcome::Sent, _));
+        match result {
+            EmailResult::Answered(outcome, error) => {
+                self.record_outcome(&email, outcome, error).await?;
+            }
+            EmailResult::Unavailable(error) => {
+                self.context.metrics.mailings.count_email("unavailable");
+                let id = email.page.page.id;
+                self.context.mailings.with(id, |it| it.stall(error));
+            }
+            EmailResult::Withdrawn => {}
+        }
+        if !is_sent {
+            self.refund_emails(1, email.reserved_at).await?;
+        }
+        Ok(())
+    }
+
+    async fn record_outcome(
+        &self,
+        email: &SubscriberEmail,
+        outcome: Outcome,
+        error: String,
+    ) -> Result<(), Failure> {
+        let (id, subscriber) = (email.page.page.id, email.subscriber.number);
+        let now = self.context.clock.now();
+        let recorded = self.context.mailings.with(id, |state| {
+            if state.is_stalled || !error.is_empty() {
+                (state.is_stalled, state.last_error) = (false, error);
+            }
+            let Some(job) = &email.job else {
+                return (state.confirmations.record(subscriber, outcome, now), None);
+            };
+            let job = job.number;
+            let delivery = Delivery { job, subscriber };
+            let is_retried = state.progress.record(delivery, outcome, now);
+            (is_retried, Some(state.progress.clone()))
+        });
+        // Subscriptions were disabled during the attempt.
+        let Some((is_retried, progress)) = recorded else {
+            return Ok(());
+        };
+        self.context.metrics.mailings.count_email(match outcome {
+            Outcome::Sent => "sent",
+            Outcome::Rejected => "rejected",
+            Outcome::Deferred if is_retried => "deferred",
+            Outcome::Deferred => "abandoned",
+        });
+        match progress {
+            Some(progress) => {
+                let change = Change::PutMailingProgress(id, Box::new(progress));
+                self.commit(vec![change]).await
+            }
+            None if is_retried => Ok(()),
+            None => {
+                self.update_subscribers(id, |all, now| all.confirmation_sent(subscriber, now))
+                    .await
+            }
+        }
+    }
+
+    /// Deletes the jobs that were sent or withdrawn.
+    async fn remove_finished_jobs(&self, public: &PublicPage) -> Result<(), Failure> {
+        let id = public.page.id;
+        let remaining = |state: &mut PageMailings| {
+            let is_pending = |job: &Job| {
+                !state.progress.has_finished(job) && job.event.is_shown(&public.page, &public.posts)
+            };
+            if state.mailings.jobs.iter().all(is_pending) {
+                return None;
+            }
+            let mut mailings = Mailings::clone(&state.mailings);
+            mailings.jobs.retain(is_pending);
+            let progress = Change::PutMailingProgress(id, Box::new(state.progress.clone()));
+            Some((mailings, progress))
+        };
+        match self.context.mailings.with(id, remaining).flatten() {
+            Some((mailings, progress)) => self.save_mailings(id, mailings, Some(progress)).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn save_mailings(
+        &self,
+        id: StatusPageId,
+        mailings: Mailings,
+        progress: Option<Change>,
+    ) -> Result<(), Failure> {
+        let mut changes = vec![Change::PutMailings(id, Box::new(mailings.clone()))];
+        changes.extend(progress);
+        self.commit(changes).await?;
+        let mailings = Arc::new(mailings);
+        self.context.mailings.with(id, |it| it.mailings = mailings);
+        Ok(())
+    }
+
+    fn public_page(&self, id: StatusPageId) -> Option<Arc<PublicPage>> {
+        self.directory.read().status_pages().get(&id).cloned()
+    }
+
+    fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<EntryStatus> {
+        let standings = self.project.standing(watched, now);
+        let entry = |(watched, standing): (_, Option<Standing>)| EntryStatus {
+            watched,
+            status: standing.map_or(PublicStatus::Unknown, |it| it.status),
+            since: standing.map_or(now, |it| it.since),
+        };
+        watched.iter().copied().zip(standings).map(entry).collect()
+    }
+}

@@ -1,0 +1,329 @@
+//! The fleet owner: the single writer of the configuration (monitors, channels, routes, regions,
+//! tokens), agent assignments and system incidents.
+//!
+//! A command is validated against the directory, and committed in one batch with its audit entry
+//! and assignment changes. Only then is it published to the directory, the shard owners and the
+//! agents. Shard owners come before agents, so that no result arrives before its agent's status.
+
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::fleet::presence::WARM_UP;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::IncidentLog;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::ClockSteps;
+use vigilmon_store::Change;
+
+use super::audit;
+use super::command::{CommandError, Object, not_found, owner_of};
+use super::context::EngineContext;
+use super::directory::SharedDirectory;
+use super::heartbeats::{HeartbeatMessage, OwnDowntimes};
+use super::owner::ShardMessage;
+use super::projects::ProjectState;
+
+mod accounts;
+mod agents;
+mod api_tokens;
+mod apply;
+pub(crate) mod assign;
+mod channels;
+mod clock_skew;
+mod declines;
+mod departed;
+mod health;
+mod heartbeats;
+mod mailings;
+mod maintenance;
+mod monitors;
+mod overload;
+mod own_downtime;
+mod ping_urls;
+mod presence;
+mod project_removal;
+mod projects;
+mod provision;
+mod quarantine;
+mod quota;
+mod references;
+mod regions;
+mod routes;
+mod silences;
+mod status_pages;
+mod storage;
+mod subscribers;
+mod system;
+mod tokens;
+mod unjudged;
+
+pub use accounts::NewInvitation;
+pub(crate) use accounts::check_member_quota;
+pub use api_tokens::NewApiToken;
+pub(crate) use apply::plan_changes;
+pub(crate) use health::stored_quarantines;
+pub use heartbeats::CREATED_BY_SLUG_MAX;
+pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
+pub use regions::RegionSettings;
+
+use assign::Assignments;
+use health::Health;
+
+/// Mailbox capacity. Senders wait while it is full.
+pub(crate) const MAILBOX: usize = 1024;
+/// The interval of periodic work.
+const TICK: Duration = Duration::from_millis(500);
+
+/// A closure that the fleet owner runs. Commands use a mailbox instead of a lock, so that a
+/// canceled caller cannot interrupt a commit.
+pub(crate) type Command =
+    Box<dyn for<'a> FnOnce(&'a mut Fleet) -> BoxFuture<'a, anyhow::Result<()>> + Send>;
+
+/// A command on one project, and the receiver of its result.
+pub(crate) fn command<T: Send + 'static>(
+    project: &Arc<ProjectState>,
+    run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
+    + Send
+    + 'static,
+) -> (Command, oneshot::Receiver<Result<T, CommandError>>) {
+    let (reply, response) = oneshot::channel();
+    let project = Arc::clone(project);
+    let command: Command = Box::new(move |fleet| {
+        Box::pin(async move {
+            // The project may have been removed while the command was queued.
+            let result = match fleet.context.projects.find(project.id) {
+                Some(project) => run(&mut fleet.in_project(project)).await,
+                None => Err(not_found(Object::Project, project.settings().name.as_str()).into()),
+            };
+            let (response, ended) = match result {
+                Ok(value) => (Ok(value), Ok(())),
+                Err(Failure::Rejected(error)) => (Err(error), Ok(())),
+                Err(Failure::Store(error)) => {
+                    let unavailable = CommandError::Unavailable(error.to_string());
+                    (Err(unavailable), Err(error))
+                }
+            };
+            if let Err(Err(error)) = reply.send(response) {
+                tracing::debug!(%error, "command failed after its caller stopped waiting");
+            }
+            ended
+        })
+    });
+    (command, response)
+}
+
+/// The state of the fleet owner task.
+pub(crate) struct Fleet {
+    context: EngineContext,
+    owners: Arc<[mpsc::Sender<ShardMessage>]>,
+    heartbeats: mpsc::Sender<HeartbeatMessage>,
+    assignments: Assignments,
+    health: Health,
+    /// When the monitors that cannot be evaluated were last reviewed.
+    reviewed_at: Time,
+    /// A skew that was confirmed before this time may date from before the start.
+    skew_new_from: Time,
+    steps: ClockSteps,
+    /// System incidents, by cause.
+    system: BTreeMap<String, IncidentLog>,
+    public_url: String,
+}
+
+impl Fleet {
+    pub(crate) fn new(
+        context: EngineContext,
+        owners: Arc<[mpsc::Sender<ShardMessage>]>,
+        heartbeats: mpsc::Sender<HeartbeatMessage>,
+        assignments: Assignments,
+        system: BTreeMap<String, IncidentLog>,
+        public_url: String,
+    ) -> Self {
+        let now = context.clock.now();
+        Self {
+            health: Health::load(&context),
+            reviewed_at: now,
+            skew_new_from: now + WARM_UP,
+            steps: ClockSteps::new(Arc::clone(&context.clock)),
+            context,
+            owners,
+            heartbeats,
+            assignments,
+            system,
+            public_url,
+        }
+    }
+
+    /// Processes commands until `stop` is canceled, and then drains the mailbox.
+    pub(crate) async fn run(
+        mut self,
+        mut mailbox: mpsc::Receiver<Command>,
+        mut downtime: watch::Receiver<Option<OwnDowntimes>>,
+        stop: CancellationToken,
+    ) -> anyhow::Result<()> {
+        agents::log_rejection(self.log_stored_windows().await)?;
+        // Also process the downtime found at startup.
+        downtime.mark_changed();
+        let mut tick = tokio::time::interval(TICK);
+        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        let mut prune = tokio::time::interval(accounts::PRUNE_INTERVAL);
+        prune.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        loop {
+            tokio::select! {
+                biased;
+                command = mailbox.recv() => match command {
+                    Some(command) => {
+                        self.follow_clock();
+                        command(&mut self).await?;
+                    }
+                    None => return Ok(()),
+                },
+                () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
+                Ok(()) = downtime.changed() => {
+                    let known = downtime.borrow_and_update().clone();
+                    if let Some(known) = known {
+                        agents::log_rejection(self.own_downtime(known).await)?;
+                    }
+                }
+                _ = tick.tick() => self.tick().await?,
+                _ = prune.tick() => {
+                    agents::log_rejection(self.in_default().prune_accounts().await)?;
+                    agents::log_rejection(self.prune_subscribers().await)?;
+                }
+            }
+        }
+    }
+
+    pub(crate) fn in_project(&mut self, project: Arc<ProjectState>) -> ProjectFleet<'_> {
+        ProjectFleet {
+            directory: project.directory.clone(),
+            project,
+            fleet: self,
+        }
+    }
+
+    fn in_default(&mut self) -> ProjectFleet<'_> {
+        self.in_project(Arc::clone(self.context.projects.default_project()))
+    }
+
+    /// Shifts all timestamps if the wall clock was changed since the last call.
+    fn follow_clock(&mut self) {
+        let (_, Some(by_millis)) = self.steps.now() else {
+            return;
+        };
+        self.health.clock_set(by_millis);
+        self.assignments.clock_set(by_millis);
+        self.reviewed_at = self.reviewed_at.moved(by_millis);
+        for project in self.context.projects.all() {
+            for agent in project.directory.write().agents_mut().values_mut() {
+                agent.since = agent.since.moved(by_millis);
+                agent.takeovers.clock_set(by_millis);
+            }
+        }
+    }
+
+    /// Commits changes. On a store error, the supervisor ends the process.
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
+        let mailings = &self.context.mailings;
+        let page_effects = mailings.prepare(&mut changes, self.context.clock.now());
+        let events = self.context.events.begin(&changes);
+        let commit = self.context.stores.state.commit(changes).await;
+        let commit = commit.map_err(|e| Failure::Store(e.into()))?;
+        if let Some(events) = events {
+            events.committed(commit);
+        }
+        mailings.committed(page_effects);
+        Ok(())
+    }
+
+    /// Sends a message to a monitor's shard owner.
+    async fn send_to_owner(&self, monitor: MonitorId, message: ShardMessage) {
+        // Sending fails only while the engine is stopping.
+        let _ = self.owners[owner_of(monitor, self.owners.len())]
+            .send(message)
+            .await;
+    }
+}
+
+/// The fleet owner, acting on one project.
+pub(crate) struct ProjectFleet<'a> {
+    fleet: &'a mut Fleet,
+    project: Arc<ProjectState>,
+    /// The project's directory.
+    directory: SharedDirectory,
+}
+
+impl ProjectFleet<'_> {
+    /// Commits changes, with their audit entries in this project's log and their records in its
+    /// maintenance log. Rejects changes that would exceed a quota.
+    async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Failure> {
+        debug_assert!(
+            changes
+                .iter()
+                .filter_map(Change::resource_owner)
+                .all(|owner| owner == self.project.id)
+        );
+        self.check_quotas(&changes)?;
+        audit::assign(&mut changes, self.project.id);
+        let logged = self.maintenance_changes(&changes);
+        changes.extend(logged.iter().cloned().map(Change::Maintenance));
+        self.fleet.commit(changes).await?;
+        if !logged.is_empty() {
+            self.project.maintenance.apply(logged);
+        }
+        Ok(())
+    }
+
+    fn changed(&self) {
+        self.project.notify_pages();
+    }
+
+    /// Makes notifications follow a change of the directory.
+    fn publish_directory(&self) {
+        self.context.projects.publish_directory(&self.project);
+    }
+
+    /// Like [`Self::publish_directory`], after a change of regions.
+    fn publish_regions(&self) {
+        self.publish_directory();
+        if self.project.id.is_default() {
+            self.context.projects.share_regions();
+        }
+    }
+
+    fn project_name(&self) -> String {
+        self.project.settings().name.to_string()
+    }
+}
+
+impl Deref for ProjectFleet<'_> {
+    type Target = Fleet;
+
+    fn deref(&self) -> &Fleet {
+        self.fleet
+    }
+}
+
+impl DerefMut for ProjectFleet<'_> {
+    fn deref_mut(&mut self) -> &mut Fleet {
+        self.fleet
+    }
+}
+
+/// The reason that a command failed.
+pub(crate) enum Failure {
+    /// The command was rejected, and nothing changed.
+    Rejected(CommandError),
+    /// The store failed: the process must end.
+    Store(anyhow::Error),
+}
+
+impl<E: Into<CommandError>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        Self::Rejected(error.into())
+    }
+}

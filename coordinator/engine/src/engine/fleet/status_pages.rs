@@ -1,0 +1,176 @@
+//! Commands that manage status pages and their posts.
+
+use std::sync::Arc;
+
+use vigilmon_common::id::StatusPageId;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{
+    self, Known, POSTS_MAX, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
+};
+use vigilmon_runtime::random;
+use vigilmon_store::Change;
+
+use super::{Failure, ProjectFleet};
+use crate::engine::audit;
+use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
+use crate::engine::directory::PublicPage;
+
+impl ProjectFleet<'_> {
+    /// Creates a page, or replaces the one whose ID and optional etag are in `replaces`.
+    pub(crate) async fn save_status_page(
+        &mut self,
+        by: &Actor,
+        draft: StatusPageDraft,
+        replaces: Option<(StatusPageId, Option<u64>)>,
+    ) -> Result<StatusPage, Failure> {
+        let now = self.context.clock.now();
+        let (page, action) = {
+            let directory = self.directory.read();
+            let known = Known {
+                watched: &|reference| directory.find_watched(reference),
+                public_url: &self.public_url,
+            };
+            let mut page = draft.check(&known)?;
+            let former = match replaces {
+                None => None,
+                Some((id, etag)) => {
+                    let found = directory.status_pages().get(&id);
+                    let found =
+                        found.ok_or_else(|| not_found(Object::StatusPage, &id.to_string()))?;
+                    let name = found.page.slug.as_str();
+                    check_etag(etag, found.page.version, Object::StatusPage, name)?;
+                    Some(&found.page)
+                }
+            };
+            let (at, random) = random::for_id(now);
+            page.id = former.map_or_else(|| StatusPageId::new(at, random), |f| f.id);
+            page.project = self.project.id;
+            page.created_at = former.map_or(now, |f| f.created_at);
+            page.version = former.map_or(1, |f| f.version + 1);
+            page.posted = former.map_or(0, |f| f.posted);
+            let all = || directory.status_pages().values().map(|one| &one.page);
+            if all().any(|one| one.slug == page.slug && one.id != page.id) {
+                return Err(CommandError::Exists {
+                    object: Object::StatusPage,
+                    name: page.slug.to_string(),
+                }
+                .into());
+            }
+            if let Some(taken) = host_taken(&page, all()) {
+                return Err(CommandError::Invalid(taken.into()).into());
+            }
+            let action = match former {
+                Some(_) => "status_page.update",
+                None => "status_page.create",
+            };
+            (page, action)
+        };
+        self.context.projects.check_unique(&page)?;
+        let changes = vec![
+            Change::PutStatusPage(Box::new(page.clone())),
+            self.page_audit_entry(by, action, &page),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_status_page(page.clone());
+        self.changed();
+        Ok(page)
+    }
+
+    /// Removes a page with its posts and subscribers.
+    pub(crate) async fn remove_status_page(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        etag: Option<u64>,
+    ) -> Result<(), Failure> {
+        let public = self.find_status_page(reference)?;
+        let page = &public.page;
+        check_etag(etag, page.version, Object::StatusPage, reference)?;
+        let posts = public.posts.iter();
+        let mut changes: Vec<Change> = posts
+            .map(|post| Change::RemovePost(page.id, post.number))
+            .collect();
+        changes.extend(self.directory.read().subscriber_deletions(page.id));
+        changes.push(Change::RemoveStatusPage(page.id));
+        changes.push(self.page_audit_entry(by, "status_page.remove", page));
+        self.commit(changes).await?;
+        self.directory.write().remove_status_page(page.id);
+        self.changed();
+        Ok(())
+    }
+
+    /// Publishes a post, and deletes the oldest posts beyond the limit.
+    pub(crate) async fn post(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        status: PostStatus,
+        text: &str,
+    ) -> Result<Post, Failure> {
+        let text = status_page::text(text).map_err(|message| {
+            let mut problems = Problems::none();
+            problems.add(
+                "text",
+                message,
+                "enter a message of at most 4,000 characters",
+            );
+            problems
+        })?;
+        let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        public.page.posted += 1;
+        let post = Post {
+            number: public.page.posted,
+            at: self.context.clock.now(),
+            status,
+            text,
+        };
+        public.posts.push(post.clone());
+        let id = public.page.id;
+        let old = public.posts.len().saturating_sub(POSTS_MAX);
+        let old = public.posts.drain(..old);
+        let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old.number)).collect();
+        changes.push(Change::PutPost(id, Box::new(post.clone())));
+        changes.push(Change::PutStatusPage(Box::new(public.page.clone())));
+        changes.push(self.page_audit_entry(by, "status_page.post", &public.page));
+        self.commit(changes).await?;
+        self.directory.write().put_public_page(public);
+        self.changed();
+        Ok(post)
+    }
+
+    pub(crate) async fn remove_post(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        number: u64,
+    ) -> Result<(), Failure> {
+        let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        let before = public.posts.len();
+        public.posts.retain(|post| post.number != number);
+        if public.posts.len() == before {
+            return Err(not_found(Object::Post, &number.to_string()).into());
+        }
+        let changes = vec![
+            Change::RemovePost(public.page.id, number),
+            self.page_audit_entry(by, "status_page.remove_post", &public.page),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_public_page(public);
+        self.changed();
+        Ok(())
+    }
+
+    pub(super) fn page_audit_entry(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {
+        let object = format!("status_page {}", page.id);
+        let now = self.context.clock.now();
+        audit::entry(by, action, &object, page.slug.as_str(), "", now)
+    }
+
+    pub(super) fn find_status_page(
+        &self,
+        reference: &str,
+    ) -> Result<Arc<PublicPage>, CommandError> {
+        let found = self.directory.read().status_page(reference).cloned();
+        found.ok_or_else(|| not_found(Object::StatusPage, reference))
+    }
+}

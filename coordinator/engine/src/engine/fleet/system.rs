@@ -1,0 +1,298 @@
+//! Opens, updates and resolves system incidents, which are keyed by their cause. Notifications
+//! follow the routes that match `system`, or go to every channel if there are none.
+
+use std::time::Duration;
+
+use vigilmon_common::fleet::system::{self, Cause, project_key};
+use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::incident::{
+    AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Subject,
+};
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::plan::plan;
+use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::silenced;
+use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::time::Time;
+use vigilmon_store::Change;
+
+use super::{Failure, ProjectFleet};
+use crate::engine::audit;
+use crate::engine::command::{Actor, CommandError, Object, not_found};
+use crate::engine::events;
+use crate::engine::pending_commit::PendingCommit;
+
+/// How long a project other than `default` remembers when a cause's last incident ended.
+const CAUSE_RETENTION: Duration = Duration::from_hours(1);
+
+impl ProjectFleet<'_> {
+    pub(crate) async fn channel_failing(
+        &mut self,
+        channel: ChannelId,
+        failing: Option<String>,
+    ) -> Result<(), Failure> {
+        let now = self.context.clock.now();
+        let name = {
+            let directory = self.directory.read();
+            directory
+                .channels()
+                .get(&channel)
+                .map(|c| c.name.as_str().to_owned())
+        };
+        let Some(name) = name else { return Ok(()) };
+        let Some(error) = failing else {
+            return self
+                .resolve_cause(ReasonCode::ChannelFailing, &name, now)
+                .await;
+        };
+        // The monitors and heartbeats that are unrouted until the channel recovers.
+        let configuration = self.directory.read().configuration();
+        let silenced = configuration.silenced_without(channel).names;
+        let cause = Cause {
+            code: ReasonCode::ChannelFailing,
+            summary: format!("channel {name} is failing: {error}"),
+            about: name,
+            affected: silenced.iter().map(ToString::to_string).collect(),
+            since: now,
+            project: self.project.id,
+        };
+        self.open_system(cause, now).await
+    }
+
+    pub(super) async fn open_system(&mut self, cause: Cause, now: Time) -> Result<(), Failure> {
+        if self.is_open(cause.code, &cause.about) {
+            return Ok(());
+        }
+        let (opened, first) = self.begin_system(cause, now, |_| {});
+        self.system_changed(opened, first, now).await
+    }
+
+    /// Opens a cause's next incident in memory. Pass the result to [`Self::system_changed`].
+    ///
+    /// `default` numbers the incidents of each cause. Every other project has one counter for all its
+    /// causes, because it could otherwise grow the state without limit by renaming a failing channel.
+    pub(super) fn begin_system(
+        &mut self,
+        cause: Cause,
+        now: Time,
+        adjust: impl FnOnce(&mut Incident),
+    ) -> (Incident, Vec<Change>) {
+        let (key, epoch) = (cause.key(), self.context.epoch);
+        let counter = match self.project.id.is_default() {
+            true => key.clone(),
+            false => self.forget_ended_causes(now),
+        };
+        let last = self.system.get(&counter).map_or(0, |log| log.generation);
+        let log = self.fleet.system.entry(key).or_default();
+        log.generation = log.generation.max(last);
+        let mut opened = *system::open(log, cause, epoch, now);
+        adjust(&mut opened);
+        log.open = Some(opened.clone());
+        let generation = log.generation;
+        self.system.entry(counter.clone()).or_default().generation = generation;
+        (opened, vec![Change::PutGeneration(counter, generation)])
+    }
+
+    /// Returns the key of the project's counter, which is the prefix of the keys of its causes.
+    fn forget_ended_causes(&mut self, now: Time) -> String {
+        let counter = format!("{}/", self.project.id);
+        self.system.retain(|key, log| {
+            let is_recent = log
+                .last_ended_at
+                .is_some_and(|at| now.since(at) < CAUSE_RETENTION);
+            log.open.is_some() || is_recent || *key == counter || !key.starts_with(&counter)
+        });
+        counter
+    }
+
+    /// Opens the incident for a cause whose affected set changes over time, or updates the open one
+    /// without a notification. After a manual resolution, a new incident opens only if `joined`,
+    /// the time of the latest addition, is later.
+    pub(super) async fn upsert_system(
+        &mut self,
+        cause: Cause,
+        joined: Option<Time>,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let key = cause.key();
+        let incidents = self.system.get_mut(&key);
+        let Some(open) = incidents.and_then(|incidents| incidents.open.as_mut()) else {
+            let all = self.project.incidents.all();
+            let closed = all.iter().filter(|i| was_resolved_manually(i, cause.code));
+            let last = closed.max_by_key(|i| i.resolved_at);
+            // If that time is unknown, compare the names with those already reported.
+            let unknown = joined == Some(Time::EPOCH);
+            let was_reported = last.is_some_and(|last| {
+                joined <= last.resolved_at && (!unknown || lists_all_affected(last, &cause))
+            });
+            if !was_reported {
+                return self.open_system(cause, now).await;
+            }
+            return Ok(());
+        };
+        if !system::revise(open, cause) {
+            return Ok(());
+        }
+        let incident = open.clone();
+        self.save_revised(incident).await
+    }
+
+    /// Commits a system incident that changed without a transition.
+    pub(super) async fn save_revised(&self, incident: Incident) -> Result<(), Failure> {
+        let change = Change::PutIncident(Box::new(incident.clone()));
+        self.commit(vec![change]).await?;
+        self.project.incidents.put(incident);
+        self.changed();
+        Ok(())
+    }
+
+    /// Whether the project has an open incident with this cause.
+    pub(super) fn is_open(&self, code: ReasonCode, about: &str) -> bool {
+        let log = self.system.get(&project_key(self.project.id, code, about));
+        log.is_some_and(|log| log.open.is_some())
+    }
+
+    /// Resolves the project's incident with this cause, if one is open.
+    pub(super) async fn resolve_cause(
+        &mut self,
+        code: ReasonCode,
+        about: &str,
+        now: Time,
+    ) -> Result<(), Failure> {
+        self.close_system(&project_key(self.project.id, code, about), now)
+            .await
+    }
+
+    pub(super) async fn close_system(&mut self, key: &str, now: Time) -> Result<(), Failure> {
+        let closed = self.system.get_mut(key).and_then(|incidents| {
+            let author = Author::default();
+            incidents.close(Resolution::Recovered, now, author, None, now)
+        });
+        match closed {
+            Some(closed) => self.system_changed(*closed, Vec::new(), now).await,
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) async fn system_action(
+        &mut self,
+        by: Actor,
+        id: IncidentId,
+        action: ActionKind,
+    ) -> Result<Incident, Failure> {
+        let now = self.context.clock.now();
+        let project = self.project.id;
+        let has_incident = |incidents: &&mut IncidentLog| {
+            let open = incidents.open.as_ref();
+            open.is_some_and(|open| open.id == id && open.project() == project)
+        };
+        let incidents = self.system.values_mut().find(has_incident);
+        let open = incidents.as_ref().and_then(|one| one.open.as_ref());
+        if let Some(open) = open.filter(|open| action.is_redundant(open)) {
+            return Ok(open.clone());
+        }
+        if let (ActionKind::Resolve { force: false }, Some(open)) = (&action, open) {
+            return Err(CommandError::Refused {
+                message: format!("incident {id} is still ongoing: {}", open.reason),
+                hint: "acknowledge it (`incident ack`), or add --force".to_owned(),
+            }
+            .into());
+        }
+        let object = format!("incident {id}");
+        let first = vec![audit::entry(&by, action.as_str(), &object, "", "", now)];
+        let changed = incidents.and_then(|incidents| incidents.act(by.name, action, now));
+        let changed = changed.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
+        self.system_changed((*changed).clone(), first, now).await?;
+        if !changed.is_open() {
+            // This has no effect on a region of another project.
+            self.health().quarantine.dismiss(&changed);
+            self.publish_quarantined().await;
+        }
+        Ok(*changed)
+    }
+
+    /// Handles a due escalation step of a system incident.
+    pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
+        let now = self.context.clock.now();
+        let mut all = self.system.values().filter_map(|log| log.open.as_ref());
+        let open = all
+            .find(|open| row.subject == RowSubject::Incident(open.id))
+            .cloned();
+        let mut out = PendingCommit::default();
+        match open {
+            None => out.row(silenced::over(row)),
+            Some(open) => {
+                let project = self.context.projects.get(open.project());
+                self.fleet
+                    .in_project(project)
+                    .fire(row, open, now, &mut out);
+            }
+        }
+        let commit = out.commit(&self.context, |_| None).await;
+        commit.map_err(Failure::Store)?;
+        out.publish(&self.context, || {});
+        Ok(())
+    }
+
+    fn fire(&mut self, row: Row, open: Incident, now: Time, out: &mut PendingCommit) {
+        // Records the routing version, so that a concurrent change wakes a postponed outbox entry.
+        out.routing(&self.context, self.project.id);
+        if let Some(later) = self.postponed(&row, &open, now) {
+            return out.row(later);
+        }
+        let routing = self.system_routing(&open);
+        let committed = out.fire(&self.context, row, open, &[], &routing, now);
+        if let Some(log) = system::key_of(committed).and_then(|key| self.system.get_mut(&key)) {
+            log.complete(committed);
+        }
+    }
+
+    /// Commits a system incident with the notifications for its last transition.
+    pub(super) async fn system_changed(
+        &mut self,
+        mut incident: Incident,
+        mut changes: Vec<Change>,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let routing = self.system_routing(&incident);
+        let rows = plan(&mut incident, &[], &routing, now, &mut || {
+            self.context.outbox_ids.next()
+        });
+        changes.push(Change::PutIncident(Box::new(incident.clone())));
+        changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
+        let event = Body::of_transition(&incident, &routing.public_url);
+        changes.extend(event.map(|body| events::change(incident.project(), body)));
+        self.commit(changes).await?;
+        tracing::warn!(
+            incident = %incident.id,
+            reason = %incident.reason.code,
+            status = %incident.status,
+            "system incident changed"
+        );
+        let key = system::key_of(&incident);
+        if let Some(incidents) = key.and_then(|key| self.system.get_mut(&key)) {
+            incidents.complete(&incident);
+        }
+        self.project.incidents.put(incident);
+        if !rows.is_empty() {
+            self.context.notifier.added(rows);
+        }
+        self.changed();
+        Ok(())
+    }
+}
+
+/// Whether a system incident lists everything that a cause affects.
+fn lists_all_affected(incident: &Incident, cause: &Cause) -> bool {
+    let Subject::System(facts) = &incident.subject else {
+        return false;
+    };
+    let mut listed = cause.affected.iter().take(AFFECTED_MAX);
+    listed.all(|name| facts.affected.contains(name))
+}
+
+fn was_resolved_manually(incident: &Incident, code: ReasonCode) -> bool {
+    incident.reason.code == code
+        && matches!(incident.subject, Subject::System(_))
+        && incident.resolution == Some(Resolution::Forced)
+}

@@ -1,0 +1,391 @@
+//! The engine's interface for the API layer. Commands are sent to the owner task, which validates
+//! them and replies.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use tokio::sync::{mpsc, oneshot, watch};
+use vigilmon_common::decide::View;
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::incident::{ActionKind, Incident, Subject};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::monitor::draft::MonitorDraft;
+use vigilmon_common::problem::Problems;
+use vigilmon_runtime::supervisor::Supervisor;
+
+mod accounts;
+mod administration;
+mod answers;
+mod configuration;
+mod door;
+mod heartbeats;
+mod mailings;
+mod members;
+mod observe;
+mod past;
+mod projects;
+mod provision;
+mod quota;
+mod recent_history;
+mod simulation;
+mod status_pages;
+mod subscribers;
+mod uptime;
+
+pub(crate) use answers::PendingChecks;
+pub use answers::{CheckRow, CheckTarget};
+pub use door::HandedOver;
+pub use observe::ProjectSummary;
+pub use past::IncidentPlace;
+pub use recent_history::MonitorHistory;
+pub use simulation::SimulationPermit;
+pub use uptime::{UptimeLately, Watched};
+use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, Stores};
+
+use super::command::{Actor, CommandError, Object, OperatorAction, not_found, owner_of, send};
+use super::context::EngineContext;
+use super::directory::{Key, SharedDirectory};
+use super::fleet::{self, Command, Failure, ProjectFleet};
+use super::heartbeats::{HeartbeatMessage, Heartbeats};
+use super::owner::{ShardMessage, views};
+use super::projects::ProjectState;
+
+/// Access to the engine, bound to one project. Cheap to clone.
+///
+/// Only the lookups of tokens, ping URLs and agents span all projects.
+#[derive(Clone)]
+pub struct Handle {
+    pub(crate) context: EngineContext,
+    #[doc(hidden)]
+    pub project: Arc<ProjectState>,
+    /// The project's directory.
+    pub(crate) directory: SharedDirectory,
+    pub(crate) owners: Arc<[mpsc::Sender<ShardMessage>]>,
+    pub(crate) heartbeats: Heartbeats,
+    pub(crate) fleet: mpsc::Sender<Command>,
+    pub(crate) pending_checks: PendingChecks,
+    #[doc(hidden)]
+    pub tasks: Supervisor,
+}
+
+impl Handle {
+    /// The project's resources.
+    #[must_use]
+    pub const fn directory(&self) -> &SharedDirectory {
+        &self.directory
+    }
+
+    /// The stores, for reading results, closed incidents, deliveries and the audit log.
+    #[must_use]
+    pub const fn stores(&self) -> &Stores {
+        &self.context.stores
+    }
+
+    /// The clock that all decisions use.
+    #[must_use]
+    pub fn clock(&self) -> &vigilmon_runtime::clock::SharedClock {
+        &self.context.clock
+    }
+
+    #[must_use]
+    pub fn metrics(&self) -> &Arc<crate::metrics::Metrics> {
+        &self.context.metrics
+    }
+
+    /// The cached status of each monitor, for sorting and counting in lists.
+    #[must_use]
+    pub fn statuses(&self) -> &super::statuses::MonitorStatuses {
+        &self.project.statuses
+    }
+
+    /// A counter that increases whenever the dashboard may need a refresh.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<u64> {
+        self.project.changed.subscribe()
+    }
+
+    // ---- tokens
+
+    /// The valid API token with this secret.
+    #[must_use]
+    pub fn api_token(&self, secret: &str) -> Option<ApiTokenRecord> {
+        self.api_token_of(&vigilmon_store::token::digest(secret))
+    }
+
+    /// The valid API token with this digest.
+    #[must_use]
+    pub fn api_token_of(&self, digest: &[u8; 32]) -> Option<ApiTokenRecord> {
+        let now = self.context.clock.now();
+        let project = self.context.projects.owner(&Key::Secret(*digest));
+        project.directory.read().api_token(digest, now).cloned()
+    }
+
+    /// The valid agent token with this secret.
+    #[must_use]
+    pub fn agent_token(&self, secret: &str) -> Option<AgentTokenRecord> {
+        let now = self.context.clock.now();
+        let (project, digest) = self.secret_owner(secret);
+        project.directory.read().agent_token(&digest, now).cloned()
+    }
+
+    // ---- monitors
+
+    /// Saves a new monitor.
+    ///
+    /// # Errors
+    /// The draft is invalid, or its name is taken.
+    pub async fn create_monitor(
+        &self,
+        by: Actor,
+        draft: MonitorDraft,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        self.add_monitor(by, draft, false).await
+    }
+
+    /// Saves a new monitor that may be paused from the start.
+    #[doc(hidden)]
+    pub async fn add_monitor(
+        &self,
+        by: Actor,
+        draft: MonitorDraft,
+        paused: bool,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.create_monitor(&by, draft, paused).await })
+        })
+        .await
+    }
+
+    /// Replaces a monitor's settings with the draft that `edit` returns.
+    ///
+    /// # Errors
+    /// The monitor does not exist, the draft is invalid, or `etag` is set and stale.
+    pub async fn update_monitor(
+        &self,
+        by: Actor,
+        reference: &str,
+        etag: Option<u64>,
+        edit: impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        self.change_monitor(by, reference, etag, Some(edit), None)
+            .await
+    }
+
+    /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
+    /// are not validated again, so that a monitor can always be paused.
+    #[doc(hidden)]
+    pub async fn change_monitor(
+        &self,
+        by: Actor,
+        reference: &str,
+        etag: Option<u64>,
+        edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
+        paused: Option<bool>,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| {
+            Box::pin(async move {
+                fleet
+                    .update_monitor(&by, &reference, etag, edit, paused)
+                    .await
+            })
+        })
+        .await
+    }
+
+    /// Pauses or resumes a monitor. Idempotent.
+    ///
+    /// # Errors
+    /// The monitor does not exist.
+    pub async fn pause_monitor(
+        &self,
+        by: Actor,
+        reference: &str,
+        paused: bool,
+    ) -> Result<Arc<Monitor>, CommandError> {
+        let no_edit = None::<fn(&MonitorSpec) -> Result<MonitorDraft, Problems>>;
+        self.change_monitor(by, reference, None, no_edit, Some(paused))
+            .await
+    }
+
+    /// Removes a monitor and resolves its open incident.
+    ///
+    /// # Errors
+    /// The monitor does not exist, or `etag` is set and stale.
+    pub async fn remove_monitor(
+        &self,
+        by: Actor,
+        reference: &str,
+        etag: Option<u64>,
+    ) -> Result<(), CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.remove_monitor(&by, &reference, etag).await })
+        })
+        .await
+    }
+
+    /// A monitor by ID or name.
+    ///
+    /// # Errors
+    /// The monitor does not exist.
+    pub fn monitor(&self, reference: &str) -> Result<Arc<Monitor>, CommandError> {
+        self.directory
+            .read()
+            .monitor(reference)
+            .cloned()
+            .ok_or_else(|| not_found(Object::Monitor, reference))
+    }
+
+    /// The current state of these monitors, or of all if `None`.
+    ///
+    /// # Errors
+    /// The engine is stopping.
+    pub async fn views(
+        &self,
+        filter: Option<&[MonitorId]>,
+    ) -> Result<HashMap<MonitorId, View>, CommandError> {
+        let own: Vec<MonitorId> = {
+            let directory = self.directory.read();
+            let is_own = |id: &MonitorId| directory.monitor_by_id(*id).is_some();
+            match filter {
+                Some(ids) => ids.iter().copied().filter(is_own).collect(),
+                None => directory.monitors().map(|monitor| monitor.id).collect(),
+            }
+        };
+        views(&self.owners, &self.directory, Some(&own)).await
+    }
+
+    /// The current state of a monitor.
+    ///
+    /// # Errors
+    /// The engine is stopping, or the monitor was removed.
+    pub async fn view(&self, monitor: MonitorId) -> Result<View, CommandError> {
+        let mut views = self.views(Some(&[monitor])).await?;
+        views
+            .remove(&monitor)
+            .ok_or_else(|| not_found(Object::Monitor, &monitor.to_string()))
+    }
+
+    // ---- incidents
+
+    /// Acknowledges an incident.
+    ///
+    /// # Errors
+    /// There is no such open incident.
+    pub async fn acknowledge(
+        &self,
+        by: Actor,
+        id: IncidentId,
+        note: String,
+    ) -> Result<Incident, CommandError> {
+        self.action(by, id, ActionKind::Acknowledge(note)).await
+    }
+
+    /// Resolves an incident manually.
+    ///
+    /// # Errors
+    /// There is no such open incident, or the outage is ongoing and `force` is not set.
+    pub async fn resolve(
+        &self,
+        by: Actor,
+        id: IncidentId,
+        force: bool,
+    ) -> Result<Incident, CommandError> {
+        self.action(by, id, ActionKind::Resolve { force }).await
+    }
+
+    /// Adds a comment to an incident.
+    ///
+    /// # Errors
+    /// There is no such open incident.
+    pub async fn comment(
+        &self,
+        by: Actor,
+        id: IncidentId,
+        note: String,
+    ) -> Result<Incident, CommandError> {
+        self.action(by, id, ActionKind::Comment(note)).await
+    }
+
+    /// An open or recently resolved incident.
+    ///
+    /// # Errors
+    /// The incident does not exist or has been archived.
+    pub fn incident(&self, id: IncidentId) -> Result<Arc<Incident>, CommandError> {
+        let found = self.project.incidents.get(id);
+        found.ok_or_else(|| not_found(Object::Incident, &id.to_string()))
+    }
+
+    /// Open and recently resolved incidents, newest first.
+    #[must_use]
+    pub fn incidents(&self, only_open: bool) -> Vec<Arc<Incident>> {
+        match only_open {
+            true => self.project.incidents.open(),
+            false => self.project.incidents.all(),
+        }
+    }
+
+    async fn action(
+        &self,
+        by: Actor,
+        id: IncidentId,
+        kind: ActionKind,
+    ) -> Result<Incident, CommandError> {
+        let incident = self.incident(id)?;
+        if !incident.is_open() {
+            return Err(CommandError::Refused {
+                message: format!("incident {id} is already resolved"),
+                hint: String::new(),
+            });
+        }
+        match &incident.subject {
+            Subject::Monitor(facts) => {
+                let (reply, response) = oneshot::channel();
+                let action = OperatorAction {
+                    monitor: facts.id,
+                    incident: id,
+                    by,
+                    kind,
+                    reply,
+                };
+                if facts.is_heartbeat() {
+                    send(
+                        &self.heartbeats.mailbox,
+                        HeartbeatMessage::OperatorAction(action),
+                    )
+                    .await?;
+                } else {
+                    send(self.owner(facts.id), ShardMessage::OperatorAction(action)).await?;
+                }
+                response.await.map_err(|_| CommandError::stopping())?
+            }
+            Subject::System(_) => {
+                self.fleet(move |fleet| {
+                    Box::pin(async move { fleet.system_action(by, id, kind).await })
+                })
+                .await
+            }
+        }
+    }
+
+    // ---- internals
+
+    pub(crate) fn owner(&self, monitor: MonitorId) -> &mpsc::Sender<ShardMessage> {
+        &self.owners[owner_of(monitor, self.owners.len())]
+    }
+
+    /// Runs a command on the fleet owner and waits for its result.
+    async fn fleet<T: Send + 'static>(
+        &self,
+        run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
+        + Send
+        + 'static,
+    ) -> Result<T, CommandError> {
+        let (command, response) = fleet::command(&self.project, run);
+        send(&self.fleet, command).await?;
+        response.await.map_err(|_| CommandError::stopping())?
+    }
+}

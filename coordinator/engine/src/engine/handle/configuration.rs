@@ -1,0 +1,268 @@
+//! Handle methods for channels, routes, silences and declarative configuration.
+
+use std::sync::Arc;
+
+use vigilmon_common::heartbeat::PingToken;
+use vigilmon_common::id::{ChannelId, RouteId};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
+use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::public_url::without_project;
+use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_store::DeliveryRecord;
+
+use super::Handle;
+use crate::engine::command::{Actor, CommandError};
+use crate::engine::configuration::{Configuration, Plan, PlanInput, Wanted, plan};
+use crate::engine::trust::TargetPolicy;
+use crate::notify::Waiting;
+
+impl Handle {
+    /// The current routing, from which notifications are planned.
+    #[must_use]
+    pub fn routing(&self) -> Arc<Routing> {
+        self.project.routing()
+    }
+
+    /// Saves a new channel. `kind` must already be validated, with its secrets encrypted.
+    ///
+    /// # Errors
+    /// The name is taken, or the fallback does not exist or forms a cycle.
+    pub async fn create_channel(
+        &self,
+        by: Actor,
+        name: Name,
+        kind: ChannelKind,
+        options: impl Into<ChannelOptions>,
+    ) -> Result<Channel, CommandError> {
+        let options = options.into();
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.create_channel(&by, name, kind, options).await })
+        })
+        .await
+    }
+
+    /// Updates and re-enables a channel. `None` keeps a setting, and an empty fallback removes the
+    /// fallback.
+    ///
+    /// # Errors
+    /// The channel does not exist, `etag` is stale, or the fallback is invalid.
+    pub async fn update_channel(
+        &self,
+        by: Actor,
+        reference: &str,
+        name: Option<Name>,
+        kind: Option<ChannelKind>,
+        options: impl Into<ChannelOptions>,
+        etag: Option<u64>,
+    ) -> Result<Channel, CommandError> {
+        let options = options.into();
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| {
+            Box::pin(async move {
+                fleet
+                    .update_channel(&by, &reference, name, kind, options, etag)
+                    .await
+            })
+        })
+        .await
+    }
+
+    /// Removes a channel that no route, monitor or fallback refers to.
+    ///
+    /// # Errors
+    /// The channel does not exist or is in use.
+    pub async fn remove_channel(&self, by: Actor, reference: &str) -> Result<(), CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.remove_channel(&by, &reference).await })
+        })
+        .await
+    }
+
+    /// Queues a test notification and returns its idempotency key.
+    ///
+    /// # Errors
+    /// There is no such channel.
+    pub async fn test_channel(&self, by: Actor, reference: &str) -> Result<String, CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| Box::pin(async move { fleet.test_channel(&by, &reference).await }))
+            .await
+    }
+
+    /// Queues a finished delivery again with the same idempotency key, and returns the ID of the
+    /// new outbox entry.
+    ///
+    /// # Errors
+    /// There is no such channel, or the notification's content is not stored.
+    pub async fn resend_delivery(
+        &self,
+        by: Actor,
+        reference: &str,
+        record: DeliveryRecord,
+    ) -> Result<u64, CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.resend_delivery(&by, &reference, record).await })
+        })
+        .await
+    }
+
+    /// A channel's pending outbox entries, ordered by due time.
+    ///
+    /// # Errors
+    /// The notifier does not respond.
+    pub async fn waiting_for(&self, channel: ChannelId) -> Result<Vec<Waiting>, CommandError> {
+        let waiting = self.context.notifier.waiting(channel).await;
+        let busy = "the notifier is not responding".to_owned();
+        waiting.ok_or(CommandError::Unavailable(busy))
+    }
+
+    /// Creates a route, or replaces the one whose ID and optional etag are in `replaces`.
+    ///
+    /// # Errors
+    /// The draft is invalid, its name is taken, or the etag is stale.
+    pub async fn save_route(
+        &self,
+        by: Actor,
+        draft: RouteDraft,
+        replaces: Option<(RouteId, Option<u64>)>,
+    ) -> Result<Route, CommandError> {
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.save_route(&by, draft, replaces).await })
+        })
+        .await
+    }
+
+    /// Removes a route.
+    ///
+    /// # Errors
+    /// There is no such route.
+    pub async fn remove_route(&self, by: Actor, reference: &str) -> Result<(), CommandError> {
+        let reference = reference.to_owned();
+        self.fleet(move |fleet| Box::pin(async move { fleet.remove_route(&by, &reference).await }))
+            .await
+    }
+
+    /// # Errors
+    /// The draft is invalid, or its name is taken.
+    pub async fn create_silence(
+        &self,
+        by: Actor,
+        draft: SilenceDraft,
+    ) -> Result<Silence, CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.create_silence(&by, &draft).await }))
+            .await
+    }
+
+    /// Ends a silence, or deletes it if it has not started.
+    ///
+    /// # Errors
+    /// No active or scheduled silence has this name or ID.
+    pub async fn remove_silence(
+        &self,
+        by: Actor,
+        reference: String,
+    ) -> Result<Silence, CommandError> {
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.remove_silence(&by, &reference).await })
+        })
+        .await
+    }
+
+    // ---- declarative configuration
+
+    /// A snapshot of the project's configuration.
+    #[must_use]
+    pub fn configuration(&self) -> Configuration {
+        self.directory.read().configuration()
+    }
+
+    /// Plans the changes from `current` to `wanted`. `earlier` has the problems that the caller
+    /// already found, and `new_token` generates the ping tokens of new heartbeats.
+    ///
+    /// # Errors
+    /// All problems, with paths such as `list[index].field`.
+    pub fn plan(
+        &self,
+        current: &Configuration,
+        wanted: &Wanted,
+        mut earlier: Problems,
+        new_token: &dyn Fn() -> PingToken,
+    ) -> Result<Plan, Problems> {
+        self.check_foreign_regions(current, wanted, &mut earlier);
+        let routing = self.routing();
+        let local = self.context.probe_addresses.as_deref();
+        let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
+        let input = PlanInput {
+            current,
+            addresses,
+            now: self.context.clock.now(),
+            public_url: without_project(&routing.public_url, self.project.id),
+            new_token,
+            project: &self.project.settings(),
+            quota_problems: &|plan| self.quota_problems(plan),
+        };
+        let plan = plan(&input, wanted, earlier)?;
+        let mut taken = Problems::none();
+        for save in &plan.status_pages {
+            if let Err(error) = self.context.projects.check_unique(&save.now) {
+                taken.add("status_pages", error.to_string(), "");
+            }
+        }
+        taken.or(plan)
+    }
+
+    /// A shared region may be listed, but not changed. Other regions of other projects are rejected.
+    fn check_foreign_regions(
+        &self,
+        current: &Configuration,
+        wanted: &Wanted,
+        problems: &mut Problems,
+    ) {
+        for (index, one) in wanted.regions.iter().enumerate() {
+            let Ok(region) = Region::parse(&one.name) else {
+                continue;
+            };
+            if current.shared_regions.contains(&region) {
+                let shown = self.directory.read().display_name(&region);
+                if !one.display_name.is_empty() && one.display_name != shown {
+                    let message =
+                        format!("`{region}` is a shared region, which only operators can change");
+                    problems.add(
+                        format!("regions[{index}].display_name"),
+                        message,
+                        "remove this key",
+                    );
+                }
+            } else if let Err(error) = self
+                .context
+                .projects
+                .check_region_id(current.project, &region)
+            {
+                let field = format!("regions[{index}].name");
+                problems.add(field, error.to_string(), "choose another region ID");
+            }
+        }
+    }
+
+    /// Records in the audit log that `by` exports the stored secrets.
+    ///
+    /// # Errors
+    /// The entry cannot be stored.
+    pub async fn audit_secret_export(&self, by: Actor) -> Result<(), CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.audit_secret_export(&by).await }))
+            .await
+    }
+
+    /// Applies a plan atomically.
+    ///
+    /// # Errors
+    /// The configuration has changed since the plan was computed.
+    pub async fn apply(&self, by: Actor, plan: Plan) -> Result<(), CommandError> {
+        self.fleet(move |fleet| Box::pin(async move { fleet.apply_plan(&by, plan).await }))
+            .await
+    }
+}

@@ -1,0 +1,247 @@
+//! Handle methods with which admins manage a project's members, and operators manage accounts.
+
+use std::sync::Arc;
+
+use vigilmon_common::account::{
+    Account, AccountError, Accounts, Email, Member, MemberRole, Update,
+};
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::email::removal_warning;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::time::Time;
+use vigilmon_store::Role;
+
+use super::Handle;
+use super::accounts::new_secret;
+use crate::engine::command::{Actor, CommandError, Object, not_found};
+use crate::engine::fleet::NewInvitation;
+use crate::engine::projects::ProjectState;
+
+impl Handle {
+    /// Whether the address is an active member of this project.
+    #[must_use]
+    pub fn is_member(&self, address: &str) -> bool {
+        Email::parse(address).is_ok_and(|email| self.member_role(&email).is_some())
+    }
+
+    /// The channel for display: disabled while the project may email none of its recipients. That is
+    /// not stored, so it ends when a recipient joins.
+    #[doc(hidden)]
+    pub fn effective_channel(&self, mut channel: Channel) -> Channel {
+        if let ChannelKind::Email { to } = &channel.kind
+            && !self.project.settings().trusted
+            && !to.iter().any(|address| self.is_member(address))
+        {
+            channel.disabled = Some("no recipient is a member of the project".to_owned());
+        }
+        channel
+    }
+
+    /// The routing for display, with [`Self::effective_channel`] applied.
+    #[doc(hidden)]
+    pub fn effective_routing(&self) -> Routing {
+        let mut routing = Routing::clone(&self.project.routing());
+        let channels = routing.channels.into_iter();
+        routing.channels = channels
+            .map(|(id, it)| (id, self.effective_channel(it)))
+            .collect();
+        routing
+    }
+
+    /// A warning for each channel that cannot email the address once it is not a member.
+    #[doc(hidden)]
+    pub fn removal_warnings(&self, email: &Email) -> Vec<String> {
+        if self.project.settings().trusted {
+            return Vec::new();
+        }
+        let routing = self.project.routing();
+        let warning =
+            |channel| removal_warning(channel, email, |to| self.member_role(to).is_some());
+        routing.channels.values().filter_map(warning).collect()
+    }
+
+    /// Like [`Self::removal_warnings`], for all projects of an account.
+    #[doc(hidden)]
+    pub fn account_removal_warnings(&self, email: &Email) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for (project, _) in self.memberships(email) {
+            for warning in self.in_project_of(project.id).removal_warnings(email) {
+                warnings.push(format!("in project `{}`, {warning}", project.name));
+            }
+        }
+        warnings
+    }
+
+    /// The role of an active member of this project.
+    #[must_use]
+    pub fn member_role(&self, email: &Email) -> Option<MemberRole> {
+        self.context.accounts.read().role(self.project.id, email)
+    }
+
+    /// Whether the address is an active admin of `default`.
+    #[must_use]
+    pub fn is_operator(&self, email: &Email) -> bool {
+        self.context.accounts.read().role(ProjectId::DEFAULT, email) == Some(MemberRole::Admin)
+    }
+
+    /// Up to `limit` of this project's members and unexpired invitations that sort after `address`.
+    #[doc(hidden)]
+    pub fn members_after(&self, address: &str, limit: usize) -> Vec<Member> {
+        let (accounts, now) = (self.context.accounts.read(), self.context.clock.now());
+        let members = accounts.members_after(self.project.id, address);
+        let current = members.filter(|it| !it.is_expired(now));
+        current.take(limit).cloned().collect()
+    }
+
+    /// Up to `limit` of the installation's accounts that sort after `address`.
+    #[doc(hidden)]
+    pub fn accounts_after(&self, address: &str, limit: usize) -> Vec<Arc<Account>> {
+        let accounts = self.context.accounts.read();
+        accounts.all_after(address).take(limit).cloned().collect()
+    }
+
+    /// Invites an address, and returns the link's secret and the time at which it expires.
+    ///
+    /// # Errors
+    /// The address is an active member, or a quota is exceeded.
+    pub async fn invite_member(
+        &self,
+        by: Actor,
+        new: NewInvitation,
+    ) -> Result<(String, Time), CommandError> {
+        let (secret, digest) = new_secret();
+        let email = new.email.clone();
+        let invited = self.fleet(move |fleet| Box::pin(fleet.invite_member(by, new, digest)));
+        match invited.await? {
+            Ok(expires_at) => Ok((secret, expires_at)),
+            Err(error) => Err(command_error(error, Object::Member, &email)),
+        }
+    }
+
+    /// Changes the role of a member or an invitation. Only an operator may demote the last admin.
+    ///
+    /// # Errors
+    /// There is no such member, or the project would lose its last admin.
+    pub async fn set_member_role(
+        &self,
+        by: Actor,
+        email: Email,
+        role: MemberRole,
+        by_operator: bool,
+    ) -> Result<Member, CommandError> {
+        let project = Arc::clone(&self.project);
+        self.administer(by, Object::Member, &email.clone(), move |accounts, now| {
+            if role != MemberRole::Admin {
+                check_admin_remains(accounts, &project, &email, by_operator, now)?;
+            }
+            let update = accounts.set_role(project.id, &email, role, now)?;
+            let member = accounts.member(project.id, &email, now).cloned();
+            let member = member.ok_or(AccountError::UnknownMember)?;
+            Ok((update, Member { role, ..member }))
+        })
+        .await
+    }
+
+    /// Removes a member or cancels an invitation.
+    ///
+    /// # Errors
+    /// There is no such member, or the project would lose its last admin.
+    pub async fn remove_member(
+        &self,
+        by: Actor,
+        email: Email,
+        by_operator: bool,
+    ) -> Result<(), CommandError> {
+        let project = Arc::clone(&self.project);
+        self.administer(by, Object::Member, &email.clone(), move |accounts, now| {
+            check_admin_remains(accounts, &project, &email, by_operator, now)?;
+            Ok((accounts.remove_member(project.id, &email, now)?, ()))
+        })
+        .await
+    }
+
+    /// Clears an account's credentials and sessions. Returns the secret of a link that sets a new
+    /// password, and the time at which the link was created.
+    ///
+    /// # Errors
+    /// There is no such account.
+    pub async fn reset_account(
+        &self,
+        by: Actor,
+        email: Email,
+    ) -> Result<(String, Time), CommandError> {
+        let (secret, link) = new_secret();
+        self.administer(by, Object::User, &email.clone(), move |accounts, now| {
+            Ok((accounts.reset_account(&email, link, now)?, (secret, now)))
+        })
+        .await
+    }
+
+    /// Removes an account from the installation and from all projects.
+    ///
+    /// # Errors
+    /// There is no such account, or it is the last operator.
+    pub async fn remove_account(&self, by: Actor, email: Email) -> Result<(), CommandError> {
+        let default = Arc::clone(self.context.projects.default_project());
+        self.administer(by, Object::User, &email.clone(), move |accounts, now| {
+            check_admin_remains(accounts, &default, &email, true, now)?;
+            Ok((accounts.remove_account(&email)?, ()))
+        })
+        .await
+    }
+
+    /// Runs a command on a member or an account that an admin has named.
+    async fn administer<T: Send + 'static>(
+        &self,
+        by: Actor,
+        object: Object,
+        email: &Email,
+        command: impl FnOnce(&Accounts, Time) -> Result<(Update, T), AccountError> + Send + 'static,
+    ) -> Result<T, CommandError> {
+        let result = self.update_accounts(Some(by), command).await?;
+        result.map_err(|error| command_error(error, object, email))
+    }
+}
+
+fn command_error(error: AccountError, object: Object, email: &Email) -> CommandError {
+    match error {
+        AccountError::UnknownMember | AccountError::UnknownAccount => {
+            not_found(object, email.as_str())
+        }
+        AccountError::AlreadyMember => CommandError::Exists {
+            object,
+            name: email.to_string(),
+        },
+        AccountError::LastAdmin => CommandError::Refused {
+            message: format!("{email} is the last admin, and the project has no valid admin token"),
+            hint: "give another member the admin role first".to_owned(),
+        },
+        error => CommandError::Refused {
+            message: error.to_string(),
+            hint: String::new(),
+        },
+    }
+}
+
+/// Fails if a project would have neither an admin nor a valid admin token without this member. An
+/// operator may leave any project but `default` like that, because operators can still administer it.
+fn check_admin_remains(
+    accounts: &Accounts,
+    project: &ProjectState,
+    email: &Email,
+    by_operator: bool,
+    now: Time,
+) -> Result<(), AccountError> {
+    if (by_operator && !project.id.is_default()) || !accounts.is_only_admin(project.id, email) {
+        return Ok(());
+    }
+    let tokens = project.directory.read().api_tokens();
+    match tokens
+        .iter()
+        .any(|it| it.role == Role::Admin && it.is_good(now))
+    {
+        true => Ok(()),
+        false => Err(AccountError::LastAdmin),
+    }
+}

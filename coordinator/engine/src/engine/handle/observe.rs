@@ -1,0 +1,173 @@
+//! Handle methods for event streams, metrics, liveness checks and draining agent sessions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::Epoch;
+use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::name::Region;
+use vigilmon_common::project::ProjectName;
+use vigilmon_common::session::messages::Leave;
+use vigilmon_store::PendingId;
+
+use super::Handle;
+use crate::engine::command::CommandError;
+use crate::engine::directory::AgentState;
+use crate::engine::events::{WatchError, Watcher};
+use crate::engine::owner::ShardMessage;
+use crate::metrics::Snapshot;
+
+/// What `doctor` reports about a project other than `default`.
+pub struct ProjectSummary {
+    pub name: ProjectName,
+    /// The number of its active monitors in each shared region that it uses. Zero if all are paused.
+    pub shared_regions: BTreeMap<Region, usize>,
+    pub open_system_incidents: Vec<Arc<Incident>>,
+}
+
+impl Handle {
+    /// All projects except `default`, sorted by name.
+    #[doc(hidden)]
+    pub fn other_projects(&self) -> Vec<ProjectSummary> {
+        let mut summaries = Vec::new();
+        for project in self
+            .context
+            .projects
+            .all()
+            .iter()
+            .filter(|it| !it.id.is_default())
+        {
+            let mut incidents = project.incidents.open();
+            incidents.retain(|it| matches!(it.subject, Subject::System(_)));
+            let mut shared_regions = BTreeMap::new();
+            let directory = project.directory.read();
+            for monitor in directory.monitors() {
+                for region in monitor
+                    .spec
+                    .regions
+                    .iter()
+                    .filter(|it| directory.is_shared(it))
+                {
+                    *shared_regions.entry(region.clone()).or_default() +=
+                        usize::from(!monitor.paused);
+                }
+            }
+            summaries.push(ProjectSummary {
+                name: project.settings().name.clone(),
+                shared_regions,
+                open_system_incidents: incidents,
+            });
+        }
+        summaries
+    }
+
+    /// Streams the project's events after a cursor, or its new events if there is none.
+    ///
+    /// # Errors
+    /// The cursor is too old or unknown, or there are too many watchers.
+    pub async fn watch(&self, cursor: Option<PendingId>) -> Result<Watcher, WatchError> {
+        let context = &self.context;
+        Watcher::from(&context.events, &context.stores, self.project.id, cursor).await
+    }
+
+    /// The current store epoch.
+    #[must_use]
+    pub const fn epoch(&self) -> Epoch {
+        self.context.epoch
+    }
+
+    /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while
+    /// commits are slow. Totals cover all projects, but only this project's names appear.
+    ///
+    /// # Errors
+    /// The engine is stopping.
+    pub async fn render_metrics(&self) -> Result<String, CommandError> {
+        if self.owners.iter().any(|owner| owner.is_closed()) {
+            return Err(CommandError::stopping());
+        }
+        let incidents = self.incidents(true).into_iter();
+        let (check_now_refused, check_now_undelivered) = self.context.dispatch.dropped_checks();
+        let mut snapshot = Snapshot {
+            open_incidents: incidents.map(|open| (open.scope, open.severity)).collect(),
+            check_now_refused,
+            check_now_undelivered,
+            ..Snapshot::default()
+        };
+        for project in self.context.projects.all() {
+            let monitors = project.statuses.read();
+            snapshot
+                .monitors
+                .extend(monitors.values().map(|it| it.status));
+            drop(monitors);
+            let heartbeats = project.heartbeat_statuses.read();
+            snapshot
+                .heartbeats
+                .extend(heartbeats.values().map(|it| it.status));
+            drop(heartbeats);
+            if project.id != self.project.id {
+                let directory = project.directory.read();
+                let regions = directory.regions().keys();
+                snapshot
+                    .other_regions
+                    .extend(regions.map(ToString::to_string));
+            }
+        }
+        self.add_directory_to(&mut snapshot);
+        Ok(self.context.metrics.render_snapshot(&snapshot))
+    }
+
+    fn add_directory_to(&self, snapshot: &mut Snapshot) {
+        let directory = self.directory.read();
+        for channel in directory.channels().values() {
+            snapshot.channels.insert(channel.name.to_string());
+        }
+        for region in directory.regions().keys() {
+            snapshot.regions.entry(region.to_string()).or_default();
+        }
+        for agent in directory.agents().values() {
+            if let Some(counts) = snapshot.regions.get_mut(agent.record.region.as_str()) {
+                match agent.state() {
+                    AgentState::Connected => counts.connected += 1,
+                    AgentState::Lost => counts.lost += 1,
+                    AgentState::Revoked => counts.revoked += 1,
+                }
+            }
+            if let Some(health) = agent.health.as_ref().filter(|_| agent.session.is_some()) {
+                snapshot.lateness = snapshot.lateness.max(health.lateness_max);
+            }
+        }
+    }
+
+    /// Liveness check: whether every owner task responds, after processing its queued messages.
+    pub async fn answers(&self) -> bool {
+        for owner in self.owners.iter() {
+            let (reply, response) = oneshot::channel();
+            let of = Some(Vec::new());
+            let sent = owner.send(ShardMessage::Views { of, reply }).await;
+            if sent.is_err() || response.await.is_err() {
+                return false;
+            }
+        }
+        if self.heartbeat_views(Some(Vec::new())).await.is_err() {
+            return false;
+        }
+        self.fleet(|_| Box::pin(async { Ok(()) })).await.is_ok()
+    }
+
+    /// Whether alerting works: all owners respond, a commit syncs, and the notifier responds.
+    #[doc(hidden)]
+    pub async fn can_alert(&self) -> bool {
+        let no_channel = ChannelId::from_bytes([0; 16]);
+        self.answers().await
+            && self.context.stores.state.commit(Vec::new()).await.is_ok()
+            && self.context.stores.failure().is_none()
+            && self.context.notifier.waiting(no_channel).await.is_some()
+    }
+
+    /// Closes all agent sessions for shutdown.
+    pub fn close_sessions(&self) {
+        self.context.dispatch.close_all(Leave::Drain);
+    }
+}

@@ -1,0 +1,195 @@
+//! Lookups of a project's incidents, both in the state and in the history.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
+use vigilmon_common::time::Time;
+use vigilmon_store::StoreError;
+
+use super::Handle;
+use crate::engine::command::{CommandError, Object, not_found};
+
+/// The usual range of the number of incidents that one read of the history returns.
+const BATCH_MIN: usize = 16;
+const BATCH_MAX: usize = 1000;
+const ALL_TIME: (Time, Time) = (Time::EPOCH, Time::FAR_FUTURE);
+
+/// A pagination cursor in the incident list, which is sorted newest first.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct IncidentPlace {
+    decided: Time,
+    id: IncidentId,
+}
+
+impl IncidentPlace {
+    #[must_use]
+    pub fn of(incident: &Incident) -> Self {
+        Self {
+            decided: incident.decided_at,
+            id: incident.id,
+        }
+    }
+
+    /// Parses a page token created by [`Self::write`].
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
+        let (decided, id) = text.strip_prefix("i:")?.split_once(':')?;
+        let decided = Time::from_millis(decided.parse().ok()?);
+        Some(Self {
+            decided,
+            id: id.parse().ok()?,
+        })
+    }
+
+    /// Encodes the cursor as a page token.
+    #[must_use]
+    pub fn write(self) -> String {
+        format!("i:{}:{}", self.decided.as_millis(), self.id)
+    }
+}
+
+impl Handle {
+    /// Finds an incident by ID, including archived ones.
+    ///
+    /// # Errors
+    /// The incident does not exist, or the history store failed.
+    pub async fn incident_ever(&self, id: IncidentId) -> Result<Arc<Incident>, CommandError> {
+        if let Ok(found) = self.incident(id) {
+            return Ok(found);
+        }
+        let found = self.find_older(None, ALL_TIME, |one| one.id == id, 1);
+        let found = found
+            .await?
+            .pop()
+            .ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
+        Ok(Arc::new(found))
+    }
+
+    /// The incident IDs with this prefix. The history is searched only if the state has no match.
+    /// Several results mean that the prefix is ambiguous.
+    ///
+    /// # Errors
+    /// The history store failed.
+    pub async fn incidents_beginning(&self, prefix: &str) -> Result<Vec<IncidentId>, CommandError> {
+        let begins = |one: &Incident| one.id.to_string().starts_with(prefix);
+        let recent = self.incidents(false);
+        let recent = recent.iter().filter(|one| begins(one)).map(|one| one.id);
+        let mut found: Vec<IncidentId> = recent.collect();
+        if found.is_empty() {
+            let older = self.find_older(None, ALL_TIME, begins, 2).await?;
+            found.extend(older.iter().map(|one| one.id));
+        }
+        Ok(found)
+    }
+
+    /// Up to `limit` matching incidents from the history that opened no later than `newest`, newest
+    /// first. The search ends once it has passed `oldest`.
+    async fn find_older(
+        &self,
+        monitor: Option<MonitorId>,
+        (oldest, mut newest): (Time, Time),
+        matches: impl Fn(&Incident) -> bool,
+        limit: usize,
+    ) -> Result<Vec<Incident>, CommandError> {
+        let history = &self.stores().history;
+        let mut found = Vec::new();
+        let mut size = limit.saturating_mul(2).clamp(BATCH_MIN, BATCH_MAX);
+        loop {
+            let before = Time::from_millis(newest.as_millis().saturating_add(1));
+            let batch = history.incidents_in(self.project.id, monitor, before, size);
+            let mut batch = batch.await.map_err(unavailable)?;
+            // A full batch can end among incidents of the same millisecond. The next batch starts
+            // with those, and grows until it contains them all.
+            let resume_at = batch.get(size - 1).map(|last| last.decided_at);
+            batch.retain(|one| Some(one.decided_at) != resume_at);
+            size = match batch.is_empty() {
+                true => size * 2,
+                false => (size * 2).min(BATCH_MAX),
+            };
+            found.extend(batch.into_iter().filter(&matches));
+            match resume_at {
+                Some(time) if found.len() < limit && time >= oldest => newest = time,
+                _ => break,
+            }
+        }
+        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// The next page of incidents after `place`, optionally for one monitor.
+    ///
+    /// # Errors
+    /// The history store failed.
+    pub async fn incidents_behind(
+        &self,
+        monitor: Option<MonitorId>,
+        place: Option<IncidentPlace>,
+        only_open: bool,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>, CommandError> {
+        let filter = IncidentFilter {
+            monitor,
+            open_only: only_open,
+            ..IncidentFilter::default()
+        };
+        self.find_incidents(&filter, place, limit).await
+    }
+
+    /// The newest incidents after `place` in the list that match the filter, however old they are.
+    ///
+    /// # Errors
+    /// The history store failed.
+    pub async fn find_incidents(
+        &self,
+        filter: &IncidentFilter,
+        place: Option<IncidentPlace>,
+        limit: usize,
+    ) -> Result<Vec<Arc<Incident>>, CommandError> {
+        let matches = |one: &Incident| {
+            place.is_none_or(|place| IncidentPlace::of(one) < place) && filter.matches(one)
+        };
+        let only_open = !filter.accepts(IncidentStatus::Resolved);
+        let mut found = self
+            .project
+            .incidents
+            .find(place, only_open, matches, limit);
+        // The history contains only resolved incidents.
+        if !only_open {
+            // Nothing that is older than a full page can be on it.
+            let last = found.last().filter(|_| found.len() == limit);
+            let oldest = last.map_or(Time::EPOCH, |last| last.decided_at);
+            let newest = place.map_or(Time::FAR_FUTURE, |place| place.decided);
+            let older = self.find_older(filter.monitor, (oldest, newest), matches, limit);
+            found.extend(older.await?.into_iter().map(Arc::new));
+        }
+        found.sort_by_key(|one| Reverse(IncidentPlace::of(one)));
+        // An incident that is being archived can be in both stores.
+        found.dedup_by_key(|one| one.id);
+        found.truncate(limit);
+        Ok(found)
+    }
+}
+
+fn unavailable(error: StoreError) -> CommandError {
+    CommandError::Unavailable(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_round_trips_through_its_page_token() {
+        let place = IncidentPlace {
+            decided: Time::from_secs(5),
+            id: IncidentId::from_bytes([3; 16]),
+        };
+        assert_eq!(IncidentPlace::read(&place.write()), Some(place));
+        for bad in ["", "i:", "i:5", "i:5:x", "n:api"] {
+            assert_eq!(IncidentPlace::read(bad), None, "{bad}");
+        }
+    }
+}

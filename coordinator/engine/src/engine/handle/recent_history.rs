@@ -1,0 +1,94 @@
+//! The recent history and the latest measurements of monitors. Both come from memory.
+
+use std::collections::HashMap;
+
+use vigilmon_common::decide::Status;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::recent_history::{Causes, RecentHistory, Segment, SegmentState};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Observed, Span};
+
+use super::Handle;
+use crate::engine::command::CommandError;
+use crate::engine::owner::histories;
+use crate::engine::statuses::MonitorReadings;
+use crate::engine::uptime::of_monitor;
+
+/// The segments of a monitor since its creation, oldest first.
+#[derive(Default)]
+pub struct MonitorHistory {
+    pub segments: Vec<Segment>,
+    /// How many of the first segments are derived from the uptime log.
+    pub reconstructed: usize,
+}
+
+impl Handle {
+    /// The response time and certificate expiry of each monitor that has either.
+    #[doc(hidden)]
+    pub fn readings(&self) -> &MonitorReadings {
+        &self.project.readings
+    }
+
+    /// The history of each of these monitors.
+    #[doc(hidden)]
+    pub async fn recent_history(
+        &self,
+        ids: &[MonitorId],
+    ) -> Result<HashMap<MonitorId, MonitorHistory>, CommandError> {
+        let histories = histories(&self.owners, ids).await?;
+        let now = self.context.clock.now();
+        let segments = |(id, mut history): (MonitorId, RecentHistory)| {
+            // Also excludes the monitors of other projects.
+            let created = self.directory.read().monitor_by_id(id)?.created_at;
+            self.fill_from_uptime(id, created, &mut history, now);
+            let mut segments = history.segments(now);
+            segments.retain(|it| it.span.to > created || it.state != SegmentState::NoData);
+            let reconstructed = history.unrecorded(now).map_or(0, |unrecorded| {
+                segments.partition_point(|it| it.span.to <= unrecorded.to)
+            });
+            Some((
+                id,
+                MonitorHistory {
+                    segments,
+                    reconstructed,
+                },
+            ))
+        };
+        Ok(histories.into_iter().filter_map(segments).collect())
+    }
+
+    /// Derives the segments before the start of this coordinator from the uptime log.
+    fn fill_from_uptime(
+        &self,
+        id: MonitorId,
+        created: Time,
+        history: &mut RecentHistory,
+        now: Time,
+    ) {
+        let summary = self.project.statuses.read().get(&id).copied();
+        let Some((summary, span)) = summary.zip(history.unrecorded(now)) else {
+            return;
+        };
+        let timeline = {
+            let log = self.context.uptime.read();
+            log.at(now)
+                .timeline(id, created, of_monitor(&summary), span)
+        };
+        let is_paused = |span: Span| summary.status == Status::Paused && summary.since < span.to;
+        history.backfill(now, |span| match timeline.during(span) {
+            Observed::Down(incident) => {
+                let mut causes = Causes::default();
+                if let Some(incident) = self.project.incidents.get(incident) {
+                    let reason = incident.current_reason().to_string();
+                    for region in &incident.named {
+                        causes.set(region, &reason);
+                    }
+                }
+                (SegmentState::Down, causes)
+            }
+            Observed::Up => (SegmentState::Up, Causes::default()),
+            Observed::Nothing if is_paused(span) => (SegmentState::Paused, Causes::default()),
+            Observed::Nothing => (SegmentState::NoData, Causes::default()),
+        });
+    }
+}

@@ -1,0 +1,213 @@
+//! Handle methods that compute the uptime of monitors and heartbeats.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::name::Name;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, UptimeAt, outages};
+
+use super::Handle;
+use crate::engine::command::CommandError;
+use crate::engine::older_marks::OlderMarks;
+use crate::engine::uptime::{close_unevaluated, of_heartbeat, of_monitor};
+
+/// Recent uptime, with one value for each period of [`LATELY`].
+pub type UptimeLately = [Uptime; LATELY.len()];
+
+/// A monitor or heartbeat in an uptime report.
+#[derive(Clone, Debug)]
+pub struct Watched {
+    pub id: MonitorId,
+    pub name: Name,
+    pub created_at: Time,
+}
+
+impl Handle {
+    /// Stores the marks that a shutdown would store, so that a backup has the current figures.
+    #[doc(hidden)]
+    pub async fn checkpoint_uptime(&self) -> Result<(), CommandError> {
+        let stored = close_unevaluated(&self.context).await;
+        stored.map_err(|error| CommandError::Unavailable(error.to_string()))
+    }
+
+    /// Finds a monitor or heartbeat by ID or name.
+    #[must_use]
+    pub fn watched(&self, reference: &str) -> Option<Watched> {
+        let directory = self.directory.read();
+        let monitor = directory.monitor(reference);
+        let monitor = monitor.map(|one| (one.id, &one.spec.name, one.created_at));
+        let heartbeat = || {
+            let one = directory.heartbeat(reference)?;
+            Some((one.id, &one.spec.name, one.created_at))
+        };
+        monitor.or_else(heartbeat).map(Watched::of)
+    }
+
+    /// All monitors and heartbeats.
+    #[must_use]
+    pub fn all_watched(&self) -> Vec<Watched> {
+        self.watched_after("", usize::MAX)
+    }
+
+    /// The first `limit` monitors and the first `limit` heartbeats whose names sort after `name`.
+    #[doc(hidden)]
+    pub fn watched_after(&self, name: &str, limit: usize) -> Vec<Watched> {
+        let directory = self.directory.read();
+        let monitors = directory.monitors_after(name).take(limit);
+        let monitors = monitors.map(|one| (one.id, &one.spec.name, one.created_at));
+        let heartbeats = directory.heartbeats_after(name).take(limit);
+        let heartbeats = heartbeats.map(|one| (one.id, &one.spec.name, one.created_at));
+        monitors.chain(heartbeats).map(Watched::of).collect()
+    }
+
+    /// The recent uptime of these monitors and heartbeats. It is computed from memory, which is
+    /// fast enough for every row of a list.
+    #[must_use]
+    pub fn uptime_lately(&self, targets: &[MonitorId]) -> HashMap<MonitorId, UptimeLately> {
+        let created: Vec<(MonitorId, Time)> = {
+            let directory = self.directory.read();
+            let created = |id: &MonitorId| Some((*id, directory.watched_since(*id)?));
+            targets.iter().filter_map(created).collect()
+        };
+        let now = self.context.clock.now();
+        let spans = LATELY.map(|(_, back)| Span {
+            from: now - back,
+            to: now,
+        });
+        let evaluable: Vec<Judged> = created
+            .iter()
+            .map(|(id, _)| self.evaluability(*id))
+            .collect();
+        self.read_uptime(now - IN_MEMORY, now, |log| {
+            let figures = created.into_iter().zip(evaluable);
+            figures
+                .map(|((id, created), evaluable)| (id, log.of(id, created, evaluable, spans)))
+                .collect()
+        })
+    }
+
+    /// The uptime of monitors, given with their creation times, in the last `period` of at most
+    /// [`IN_MEMORY`]. It is fast enough to sort all monitors by.
+    #[must_use]
+    pub fn recent_uptime(&self, targets: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime> {
+        let now = self.context.clock.now();
+        let span = Span {
+            from: now - period,
+            to: now,
+        };
+        let evaluable: Vec<Judged> = targets
+            .iter()
+            .map(|(id, _)| self.evaluability(*id))
+            .collect();
+        self.read_uptime(span.from, now, |log| {
+            let uptime = |(&(id, created), evaluable): (&(MonitorId, Time), Judged)| {
+                let [uptime] = log.of(id, created, evaluable, [span]);
+                uptime
+            };
+            targets.iter().zip(evaluable).map(uptime).collect()
+        })
+    }
+
+    /// The uptime of monitors and heartbeats in a span, in input order. Data older than the
+    /// in-memory log is fetched from the history in one read.
+    ///
+    /// # Errors
+    /// The history store failed.
+    pub async fn uptime(
+        &self,
+        targets: &[Watched],
+        span: Span,
+    ) -> Result<Vec<Uptime>, CommandError> {
+        self.uptime_page(targets, span, false).await
+    }
+
+    /// Like [`Self::uptime`]. A page that continues a report reuses what the previous page has read.
+    #[doc(hidden)]
+    pub async fn uptime_page(
+        &self,
+        targets: &[Watched],
+        span: Span,
+        is_continued: bool,
+    ) -> Result<Vec<Uptime>, CommandError> {
+        let now = self.context.clock.now();
+        let ids: Vec<MonitorId> = targets.iter().map(|one| one.id).collect();
+        let mut older = Vec::new();
+        if span.from < now - IN_MEMORY {
+            older = self.older_marks(span.from, is_continued).await?.of(&ids);
+        }
+        let evaluable: Vec<Judged> = ids.iter().map(|id| self.evaluability(*id)).collect();
+        Ok(self
+            .project
+            .with_maintenance(span.from, now, |maintenance| {
+                let log = self.context.uptime.read();
+                let extended = (!older.is_empty()).then(|| log.excerpt(&ids).with(&older));
+                let log = extended
+                    .as_ref()
+                    .unwrap_or(&log)
+                    .at(now)
+                    .excluding(maintenance);
+                let uptime = |(one, evaluable): (&Watched, Judged)| {
+                    let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
+                    uptime
+                };
+                targets.iter().zip(evaluable).map(uptime).collect()
+            }))
+    }
+
+    async fn older_marks(
+        &self,
+        from: Time,
+        may_reuse: bool,
+    ) -> Result<Arc<OlderMarks>, CommandError> {
+        let cache = &self.context.older_marks;
+        if may_reuse && let Some(cached) = cache.get(self.project.id, from) {
+            return Ok(cached);
+        }
+        // The history lacks the outages of incidents that are not archived yet. These are read
+        // first, so that an incident that is being archived is found in one of the two.
+        let incidents = self.incidents(false);
+        let mut marks: Vec<Mark> = incidents.iter().flat_map(|one| outages(one)).collect();
+        let stored = self.stores().history.marks(from).await;
+        marks.extend(stored.map_err(|error| CommandError::Unavailable(error.to_string()))?);
+        let older = Arc::new(OlderMarks::new(self.project.id, from, marks));
+        cache.set(Some(Arc::clone(&older)));
+        Ok(older)
+    }
+
+    /// Reads the uptime log, excluding the maintenance since `from`.
+    pub(super) fn read_uptime<T>(
+        &self,
+        from: Time,
+        now: Time,
+        read: impl FnOnce(&UptimeAt<'_>) -> T,
+    ) -> T {
+        self.project.with_maintenance(from, now, |maintenance| {
+            read(&self.context.uptime.read().at(now).excluding(maintenance))
+        })
+    }
+
+    pub(super) fn evaluability(&self, id: MonitorId) -> Judged {
+        let monitor = self.project.statuses.read().get(&id).map(of_monitor);
+        let heartbeat = || {
+            self.project
+                .heartbeat_statuses
+                .read()
+                .get(&id)
+                .map(of_heartbeat)
+        };
+        monitor.or_else(heartbeat).unwrap_or(Judged::Yes)
+    }
+}
+
+impl Watched {
+    fn of((id, name, created_at): (MonitorId, &Name, Time)) -> Self {
+        Self {
+            id,
+            name: name.clone(),
+            created_at,
+        }
+    }
+}

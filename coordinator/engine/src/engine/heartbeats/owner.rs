@@ -1,0 +1,453 @@
+//! The heartbeat owner's loop, which applies batches of messages and commits their effects.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::heartbeat::{
+    Availability, Bodies, Deadlines, Durable, Effect, Heartbeat, HeartbeatState, Input, Intake,
+    MARK_EVERY, StatusSummary,
+};
+use vigilmon_common::id::{MonitorId, ProjectId};
+use vigilmon_common::incident::Refusal;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::time::Time;
+use vigilmon_store::Change;
+
+use super::checkpoint::Checkpoint;
+use super::message::HeartbeatMessage;
+use super::unobserved::{OwnDowntimes, UnobservedPings};
+use super::{Heartbeats, InFlightPings, IntakeStatus};
+use crate::engine::command::OperatorAction;
+use crate::engine::context::EngineContext;
+use crate::engine::dependencies::{self, Dependents, Verified};
+use crate::engine::pending_commit::{PendingCommit, views};
+use crate::engine::reroutes::{POSTPONE, Reroutes};
+
+/// Maximum number of messages per batch and commit.
+const BATCH_MAX: usize = 4096;
+/// Maximum number of deadlines that fire in one commit.
+const FIRE_MAX: usize = 1000;
+/// How often the clocks are checked while heartbeats exist.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay before rechecking a deadline that an in-flight ping may meet.
+const RECHECK_DELAY: Duration = Duration::from_millis(20);
+/// How often the status cache is updated for pings that changed no status.
+const CACHE_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A heartbeat's state and its pending writes.
+pub(super) struct HeartbeatEntry {
+    pub(super) state: HeartbeatState,
+    /// The latest summary for the status cache.
+    pub(super) summary: StatusSummary,
+    /// Whether pings changed the durable state since its last commit.
+    pub(super) dirty: bool,
+    /// Whether the status cache lacks its latest pings.
+    stale: bool,
+}
+
+impl HeartbeatEntry {
+    pub(super) fn project(&self) -> ProjectId {
+        self.state.heartbeat().project
+    }
+}
+
+/// The state of the heartbeat owner task.
+pub(crate) struct Owner {
+    pub(super) context: EngineContext,
+    pub(super) in_flight: InFlightPings,
+    pub(super) heartbeats: HashMap<MonitorId, HeartbeatEntry>,
+    pub(super) deadlines: Deadlines,
+    pub(super) bodies: Bodies,
+    pub(super) intake: IntakeStatus,
+    pub(super) availability: Availability,
+    /// The stored liveness mark: the last time at which pings could be received.
+    pub(super) marked_at: Time,
+    pub(super) checkpoint: Checkpoint,
+    /// The sequence number of the newest ping.
+    pub(super) seq: u64,
+    pub(super) unobserved: UnobservedPings,
+    pub(super) reroutes: Reroutes,
+    pub(super) dependents: Dependents,
+    downtimes: watch::Sender<Option<OwnDowntimes>>,
+    effects: Vec<Effect>,
+    summaries: Vec<(MonitorId, StatusSummary)>,
+    /// Heartbeats whose latest pings are not in the status cache yet.
+    stale: Vec<MonitorId>,
+    cache_refreshed_at: Duration,
+}
+
+impl Owner {
+    /// Starts without heartbeats. `downtimes` receives the heartbeats to list in the `own_downtime`
+    /// system incident. `bodies_max` limits the total bytes of stored ping bodies.
+    pub(crate) fn new(
+        context: EngineContext,
+        shared: &Heartbeats,
+        downtimes: watch::Sender<Option<OwnDowntimes>>,
+        bodies_max: u64,
+    ) -> Self {
+        let monotonic = context.clock.monotonic();
+        Self {
+            in_flight: shared.in_flight.clone(),
+            heartbeats: HashMap::new(),
+            deadlines: Deadlines::new(),
+            bodies: Bodies::at_most(bodies_max),
+            intake: shared.intake.clone(),
+            availability: Availability::new(None),
+            marked_at: Time::EPOCH,
+            checkpoint: Checkpoint::new(monotonic),
+            seq: 0,
+            unobserved: UnobservedPings::new(monotonic),
+            reroutes: Reroutes::default(),
+            dependents: Dependents::new(&context),
+            downtimes,
+            effects: Vec::new(),
+            summaries: Vec::new(),
+            stale: Vec::new(),
+            cache_refreshed_at: monotonic,
+            context,
+        }
+    }
+
+    /// Adds a heartbeat with its stored state.
+    pub(crate) fn adopt(&mut self, heartbeat: &Heartbeat, durable: Durable, now: Time) {
+        let id = heartbeat.id;
+        if let Some(miss) = &durable.unobserved {
+            self.unobserved.update(id, Some(miss), None);
+        }
+        let state = HeartbeatState::new(heartbeat, durable, self.context.epoch, now);
+        if state.incident().is_some() {
+            self.dependents.add(id);
+        }
+        let entry = HeartbeatEntry {
+            summary: state.status_summary(),
+            state,
+            dirty: false,
+            stale: false,
+        };
+        let project = self.context.projects.get(heartbeat.project);
+        project.heartbeat_statuses.put([(id, entry.summary)]);
+        self.deadlines.set(id, entry.state.next_wake());
+        self.heartbeats.insert(id, entry);
+    }
+
+    /// Processes messages until `stop` is canceled, and then drains the mailbox.
+    pub(crate) async fn run(
+        mut self,
+        mut mailbox: mpsc::Receiver<HeartbeatMessage>,
+        stop: CancellationToken,
+    ) -> anyhow::Result<()> {
+        let mut batch = Vec::with_capacity(BATCH_MAX);
+        loop {
+            let sleep = self.sleep();
+            tokio::select! {
+                biased;
+                taken = mailbox.recv_many(&mut batch, BATCH_MAX) => if taken == 0 {
+                    return self.final_checkpoint().await;
+                },
+                () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
+                () = self.dependents.ready(self.context.clock.monotonic()) => {}
+                () = wait(sleep) => {}
+            }
+            self.apply(&mut batch).await?;
+        }
+    }
+
+    /// The time until the next scheduled work. `None` while there are no heartbeats.
+    fn sleep(&self) -> Option<Duration> {
+        if let Some(pause) = self.checkpoint.pause() {
+            return Some(pause);
+        }
+        if self.heartbeats.is_empty() {
+            return None;
+        }
+        let due = self.deadlines.first();
+        // No deadline fires while pings cannot be received.
+        let due = due.filter(|_| self.availability.intake() == Intake::Open);
+        let now = self.context.clock.now();
+        // A deadline is due only strictly after its time.
+        let due = due.map_or(CLOCK_CHECK_INTERVAL, |at| {
+            (at + Duration::from_millis(1)).since(now)
+        });
+        Some(due.min(CLOCK_CHECK_INTERVAL))
+    }
+
+    async fn apply(&mut self, batch: &mut Vec<HeartbeatMessage>) -> anyhow::Result<()> {
+        let timer = self.context.metrics.start_batch();
+        let mut out = PendingCommit::default();
+        self.detect_gaps(&mut out).await?;
+        let mut pings = Vec::new();
+        let now = self.context.clock.now();
+        for message in batch.drain(..) {
+            match message {
+                HeartbeatMessage::Ping(ping) => pings.push(*ping),
+                other => self.handle_message(other, now, &mut out),
+            }
+        }
+        let had_pings = !pings.is_empty();
+        let waiting = self.process_pings(pings, &mut out).await?;
+        // Check again, because the write may have been slow.
+        self.detect_gaps(&mut out).await?;
+        let all_fired = self.fire(&mut out);
+        self.reroute(&mut out);
+        self.update_dependencies(&mut out);
+        let mark = self.mark_older_than(MARK_EVERY);
+        out.changes.extend(mark);
+        self.commit(&mut out).await?;
+        for done in waiting {
+            // The client may have disconnected.
+            let _ = done.send(Ok(()));
+        }
+        self.publish(out);
+        if had_pings {
+            self.context.metrics.committed(timer.elapsed());
+        }
+        self.list_overdue_at_limit();
+        if all_fired {
+            self.report_downtime();
+        }
+        self.refresh_cache();
+        self.advance_checkpoint().await
+    }
+
+    /// Handles any message other than a ping.
+    fn handle_message(&mut self, message: HeartbeatMessage, now: Time, out: &mut PendingCommit) {
+        match message {
+            HeartbeatMessage::Ping(_) => {}
+            HeartbeatMessage::Saved(heartbeat) => self.saved(&heartbeat, now, out),
+            HeartbeatMessage::Removed { heartbeat, done } => {
+                let bodies = self.removed(heartbeat, now, out);
+                out.replies.push(Box::new(move || drop(done.send(bodies))));
+            }
+            HeartbeatMessage::OperatorAction(action) => self.action(action, now, out),
+            HeartbeatMessage::StepDue { heartbeat, row } => {
+                self.step_due(heartbeat, *row, now, out);
+            }
+            HeartbeatMessage::Undelivered { heartbeat, row } => {
+                self.undelivered(heartbeat, &row, out);
+            }
+            HeartbeatMessage::Checkpoint { done } => self.checkpoint.requests.push(done),
+            HeartbeatMessage::Views { of, reply } => {
+                let views = views(&self.heartbeats, of, |entry| entry.state.view(now));
+                out.replies.push(Box::new(move || drop(reply.send(views))));
+            }
+        }
+    }
+
+    fn saved(&mut self, heartbeat: &Arc<Heartbeat>, now: Time, out: &mut PendingCommit) {
+        let id = heartbeat.id;
+        if !self.heartbeats.contains_key(&id) {
+            if self.heartbeats.is_empty() {
+                // The clocks were not checked while there were no heartbeats.
+                self.availability = Availability::new(None);
+            }
+            self.adopt(heartbeat, Durable::default(), now);
+        }
+        let _ = self.decide(id, Input::Saved(heartbeat), now, out);
+        self.unobserved.renamed(id);
+        if self.has_incident(id) {
+            self.reroutes.add(id);
+            out.incident_edited(heartbeat.project);
+        }
+    }
+
+    /// Resolves the open incident, and returns the sequence numbers of the pings with stored
+    /// bodies.
+    fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> Vec<u64> {
+        let _ = self.decide(id, Input::Removed, now, out);
+        // This owner commits the resolution. The fleet owner deletes the heartbeat's record.
+        self.summaries.retain(|(of, _)| *of != id);
+        self.deadlines.set(id, None);
+        self.unobserved.update(id, None, None);
+        out.save.remove(&id);
+        let Some(removed) = self.heartbeats.remove(&id) else {
+            return Vec::new();
+        };
+        let project = self.context.projects.get(removed.project());
+        project.heartbeat_statuses.remove(id);
+        self.context.ancestors.remove(id);
+        let durable = removed.state.durable();
+        let bodies: Vec<u64> = durable.bodies.iter().map(|body| body.seq).collect();
+        for seq in &bodies {
+            self.bodies.forget(*seq);
+        }
+        out.changes
+            .push(Change::PutHeartbeatDurable(id, Box::new(durable)));
+        bodies
+    }
+
+    fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
+        let id = action.monitor;
+        self.refresh_incident(id, now, out);
+        let open = self.heartbeats.get(&id).and_then(|entry| {
+            let name = entry.state.heartbeat().spec.name.clone();
+            Some((entry.state.incident()?.clone(), name))
+        });
+        out.action(action, open, now, |by, kind, out| {
+            self.decide(id, Input::Action(by, kind), now, out)
+        });
+    }
+
+    fn step_due(&mut self, id: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
+        if !self.is_current(id, None) {
+            let next_at = now + POSTPONE;
+            out.row(Row { next_at, ..row });
+            return;
+        }
+        self.refresh_incident(id, now, out);
+        let entry = self.heartbeats.get_mut(&id);
+        let open = entry.as_ref().and_then(|entry| entry.state.incident());
+        let notify = entry
+            .as_ref()
+            .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
+        let committed = out.step(&self.context, row, open, notify, now);
+        if let (Some(entry), Some(committed)) = (entry, committed) {
+            entry.state.complete(committed);
+        }
+    }
+
+    /// Applies one input to a heartbeat's state, and collects the effects in `out`.
+    pub(super) fn decide(
+        &mut self,
+        id: MonitorId,
+        input: Input<'_>,
+        now: Time,
+        out: &mut PendingCommit,
+    ) -> Result<(), Refusal> {
+        let Some(entry) = self.heartbeats.get_mut(&id) else {
+            return Ok(());
+        };
+        let result = entry.state.on(input, now, &mut self.effects);
+        for effect in self.effects.drain(..) {
+            match effect {
+                Effect::Transition(incident) => {
+                    let notify = &entry.state.heartbeat().spec.notify;
+                    let committed = out.transition(&self.context, (id, notify), *incident, now);
+                    entry.state.complete(committed);
+                }
+                Effect::Status { .. } => out.changed(entry.project()),
+                Effect::Unobserved => {
+                    self.unobserved
+                        .update(id, entry.state.unobserved(), Some(now));
+                }
+                Effect::Save => {
+                    out.save.insert(id);
+                }
+            }
+        }
+        let summary = entry.state.status_summary();
+        if summary.status != entry.summary.status {
+            entry.summary = summary;
+            self.summaries.push((id, summary));
+        } else if summary != entry.summary {
+            entry.summary = summary;
+            if !std::mem::replace(&mut entry.stale, true) {
+                self.stale.push(id);
+            }
+        }
+        self.deadlines.set(id, entry.state.next_wake());
+        result
+    }
+
+    /// Fires the due [`Deadlines`]. Returns whether none is left that could fire.
+    fn fire(&mut self, out: &mut PendingCommit) -> bool {
+        match self.availability.intake() {
+            Intake::Open => {}
+            Intake::Full => return true,
+            // After a start, the missing pings are not known until the servers are open.
+            Intake::Closed => return false,
+        }
+        let now = self.availability.last_open();
+        self.deadlines.set_forwarded(self.intake.is_forwarded());
+        for _ in 0..FIRE_MAX {
+            let Some(due) = self.deadlines.due(now) else {
+                return true;
+            };
+            let id = due.heartbeat;
+            if self.in_flight.any_read_by(id, due.read_by) {
+                self.deadlines.look_again(id, now + RECHECK_DELAY);
+            } else {
+                let _ = self.decide(id, Input::Tick, due.found, out);
+            }
+        }
+        false
+    }
+
+    /// Commits the batch's durable changes.
+    pub(super) async fn commit(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
+        let durable = |id| {
+            let entry = self.heartbeats.get_mut(&id)?;
+            entry.dirty = false;
+            let durable = Change::PutHeartbeatDurable(id, Box::new(entry.state.durable()));
+            Some((entry.state.incident().cloned(), durable))
+        };
+        out.commit(&self.context, durable).await
+    }
+
+    /// Publishes the effects of a committed batch.
+    pub(super) fn publish(&mut self, out: PendingCommit) {
+        let changed = out.changed_monitors();
+        let summaries = self.summaries.drain(..);
+        out.publish(&self.context, || {
+            for (id, summary) in summaries {
+                if let Some(entry) = self.heartbeats.get(&id) {
+                    let project = self.context.projects.get(entry.project());
+                    project.heartbeat_statuses.put([(id, summary)]);
+                }
+            }
+        });
+        // Incidents also open in the commits of a start, which do not evaluate dependencies.
+        for &(_, id) in changed.keys() {
+            self.dependents.watch(id);
+        }
+        let verified = |id| self.heartbeats.contains_key(&id).then(Verified::default);
+        dependencies::publish(&self.context, changed, verified);
+    }
+
+    /// Sends changes to the fleet owner, which maintains the `own_downtime` system incident.
+    pub(super) fn report_downtime(&mut self) {
+        let heartbeats = &self.heartbeats;
+        let name = |id| {
+            let heartbeat = heartbeats.get(&id)?.state.heartbeat();
+            Some((heartbeat.project, heartbeat.spec.name.to_string()))
+        };
+        if let Some(downtimes) = self.unobserved.take(name) {
+            self.downtimes.send_replace(Some(downtimes));
+        }
+    }
+
+    /// Updates the status cache for pings that changed no status. This is rate-limited, so that
+    /// pings do not block readers.
+    fn refresh_cache(&mut self) {
+        let now = self.context.clock.monotonic();
+        if self.stale.is_empty()
+            || now.saturating_sub(self.cache_refreshed_at) < CACHE_REFRESH_INTERVAL
+        {
+            return;
+        }
+        self.cache_refreshed_at = now;
+        let mut by_project: HashMap<ProjectId, Vec<_>> = HashMap::new();
+        for id in self.stale.drain(..) {
+            if let Some(entry) = self.heartbeats.get_mut(&id) {
+                entry.stale = false;
+                let summaries = by_project.entry(entry.project()).or_default();
+                summaries.push((id, entry.summary));
+            }
+        }
+        for (id, summaries) in by_project {
+            let project = self.context.projects.get(id);
+            project.heartbeat_statuses.put(summaries);
+            project.notify_pages();
+        }
+    }
+}
+
+/// Sleeps forever if `sleep` is `None`.
+async fn wait(sleep: Option<Duration>) {
+    match sleep {
+        Some(sleep) => tokio::time::sleep(sleep).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,101 @@
+//! The in-memory cache of open and recently resolved incidents. Owners update it after each commit,
+//! and the API layer reads it. The reason of an open incident can be newer than its last commit.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::Incident;
+
+use super::IncidentPlace;
+
+/// One project's cached incidents.
+#[derive(Clone, Debug, Default)]
+pub struct SharedIncidents(Arc<RwLock<Tables>>);
+
+#[derive(Debug, Default)]
+struct Tables {
+    by_id: HashMap<IncidentId, Arc<Incident>>,
+    all: BTreeMap<IncidentPlace, Arc<Incident>>,
+    open: BTreeMap<IncidentPlace, Arc<Incident>>,
+}
+
+impl Tables {
+    fn remove(&mut self, id: IncidentId) {
+        if let Some(former) = self.by_id.remove(&id) {
+            let place = IncidentPlace::of(&former);
+            self.all.remove(&place);
+            self.open.remove(&place);
+        }
+    }
+}
+
+impl SharedIncidents {
+    /// Builds the cache from the stored incidents.
+    #[must_use]
+    pub fn load(incidents: &BTreeMap<IncidentId, Incident>) -> Self {
+        let shared = Self::default();
+        incidents.values().for_each(|it| shared.put(it.clone()));
+        shared
+    }
+
+    #[must_use]
+    pub fn get(&self, id: IncidentId) -> Option<Arc<Incident>> {
+        self.read().by_id.get(&id).cloned()
+    }
+
+    /// All cached incidents, newest first.
+    #[must_use]
+    pub fn all(&self) -> Vec<Arc<Incident>> {
+        self.read().all.values().rev().cloned().collect()
+    }
+
+    /// The open incidents, newest first.
+    pub(crate) fn open(&self) -> Vec<Arc<Incident>> {
+        self.read().open.values().rev().cloned().collect()
+    }
+
+    /// Up to `limit` matching incidents that are older than `place`, newest first.
+    pub(crate) fn find(
+        &self,
+        place: Option<IncidentPlace>,
+        only_open: bool,
+        matches: impl Fn(&Incident) -> bool,
+        limit: usize,
+    ) -> Vec<Arc<Incident>> {
+        let tables = self.read();
+        let table = if only_open { &tables.open } else { &tables.all };
+        let end = place.map_or(Bound::Unbounded, Bound::Excluded);
+        let older = table.range((Bound::Unbounded, end)).rev().map(|(_, it)| it);
+        older
+            .filter(|it| matches(it))
+            .take(limit)
+            .cloned()
+            .collect()
+    }
+
+    #[doc(hidden)]
+    pub fn put(&self, incident: Incident) {
+        let (place, incident) = (IncidentPlace::of(&incident), Arc::new(incident));
+        let mut tables = self.write();
+        tables.remove(incident.id);
+        if incident.is_open() {
+            tables.open.insert(place, Arc::clone(&incident));
+        }
+        tables.all.insert(place, Arc::clone(&incident));
+        tables.by_id.insert(incident.id, incident);
+    }
+
+    pub(crate) fn remove(&self, id: IncidentId) {
+        self.write().remove(id);
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Tables> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Tables> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,70 @@
+//! The engine: the single-writer tasks (owners) that hold all state, their commit order, and the
+//! handle through which the API layer reaches them.
+//!
+//! ```text
+//! API ──► Handle ──► fleet owner ─────► configuration, assignments, system incidents
+//!               ├──► shard owners ────► votes, confirmation rounds, monitor incidents
+//!               └──► heartbeat owner ─► pings, deadlines, heartbeat incidents
+//! ```
+//!
+//! The decision logic is in `vigilmon_common`. This module connects it to stores, clocks and
+//! sessions.
+
+mod accounts;
+mod applied;
+mod audit;
+mod command;
+mod configuration;
+mod context;
+mod dependencies;
+mod directory;
+mod dispatch;
+mod events;
+mod fleet;
+mod handle;
+mod heartbeats;
+mod incidents;
+mod janitor;
+mod mailings;
+mod maintenance;
+mod notifier;
+mod older_marks;
+mod owner;
+mod pending_commit;
+mod projects;
+mod reroutes;
+pub mod start;
+mod statuses;
+#[cfg(test)]
+mod testkit;
+#[cfg(test)]
+mod tests;
+mod trust;
+mod uptime;
+
+pub use command::{Actor, Arrival, CommandError, Object, check_etag};
+pub use configuration::{Configuration, Plan, Save, Wanted, WantedChannel, WantedRegion};
+pub use context::{NoopNotifier, Notifier};
+pub use directory::{
+    AgentState, AgentView, CREATED_BY, Catalog, CatalogEntry, Directory, Key, Labeled, PingTarget,
+    PublicPage, SharedDirectory, SlugRefusal, alphabetical,
+};
+pub use dispatch::{SESSION_QUEUE, ToAgent};
+pub use events::{WatchError, Watcher};
+pub use fleet::{
+    CREATED_BY_SLUG_MAX, NewApiToken, NewInvitation, OVERLAP_DEFAULT, OVERLAP_MAX, RegionSettings,
+};
+pub use handle::{
+    CheckRow, CheckTarget, HandedOver, Handle, IncidentPlace, MonitorHistory, ProjectSummary,
+    SimulationPermit, UptimeLately, Watched,
+};
+pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, PingRequest};
+pub use incidents::SharedIncidents;
+pub(crate) use mailings::{EmailResult, SubscriberEmail};
+pub use mailings::{MailingStatus, StalledPage};
+pub use start::{Options, start, start_from, start_with};
+pub use statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses, StatusCache};
+pub use trust::{StreamPermit, Throttled};
+pub use vigilmon_common::status_page::Standing;
+
+pub use crate::notify::Waiting;

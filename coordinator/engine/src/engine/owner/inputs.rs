@@ -1,0 +1,241 @@
+//! Handles a shard owner's messages other than live results. Their effects are collected for the
+//! batch's commit.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use vigilmon_common::decide::{Effect, Input, Status};
+use vigilmon_common::id::{AgentId, MonitorId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::warnings;
+use vigilmon_common::time::Time;
+use vigilmon_common::vote::SummaryEntry;
+use vigilmon_store::{Change, RegionResult};
+
+use super::{AgentStatusChange, Owner, STEPS_WARM_UP, ShardMessage};
+use crate::engine::command::OperatorAction;
+use crate::engine::pending_commit::{PendingCommit, views};
+use crate::engine::reroutes::{POSTPONE, has_current_routes};
+
+impl Owner {
+    /// Step 2 for everything that is not a live result.
+    pub(super) fn handle_message(
+        &mut self,
+        message: ShardMessage,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
+        match message {
+            ShardMessage::Results { .. } => {}
+            ShardMessage::Replay(results) => {
+                for RegionResult { result, .. } in &results {
+                    let watched = self.monitors.get(&result.monitor);
+                    if watched.is_some_and(|watched| result.started > watched.applied_until) {
+                        let _ = self.decide(result.monitor, Input::Replay(result), now, out);
+                    }
+                }
+            }
+            ShardMessage::Replayed => self.decide_all(&Input::Replayed, now, out),
+            ShardMessage::Summary { agent, entries } => self.summary(agent, entries, now, out),
+            ShardMessage::AgentStatus(changes) => {
+                for change in changes {
+                    self.agent_status(change, now, out);
+                }
+            }
+            ShardMessage::Declines {
+                agent,
+                region,
+                monitors,
+                declines,
+            } => {
+                for id in monitors {
+                    if let Some(watched) = self.monitors.get_mut(&id) {
+                        watched.state.set_declining(agent, &region, declines);
+                        let _ = self.decide(id, Input::Tick, now, out);
+                    }
+                }
+            }
+            ShardMessage::ManualCheck(id, region, seen) => {
+                let watched = self.monitors.get_mut(&id).into_iter();
+                for effect in watched.flat_map(|it| it.state.reconcile(&region, seen, now)) {
+                    if let Effect::CheckNow(check) = effect {
+                        self.checks.push((id, check, true));
+                    }
+                }
+            }
+            ShardMessage::AgentsRemoved(agents) => {
+                self.summary_requested
+                    .retain(|agent| !agents.contains(agent));
+            }
+            ShardMessage::Quarantined(regions) if regions == self.quarantined => {}
+            ShardMessage::Quarantined(regions) => {
+                self.decide_all(&Input::Quarantined(&regions), now, out);
+                self.quarantined = regions;
+            }
+            ShardMessage::Saved(monitor) => self.saved(monitor, now, out),
+            ShardMessage::Removed { monitor, done } => {
+                let _ = self.decide(monitor, Input::Removed, now, out);
+                // This owner commits the resolution. The fleet owner deletes the monitor's record.
+                self.summaries.retain(|(id, _)| *id != monitor);
+                if let Some(removed) = self.monitors.remove(&monitor) {
+                    let project = self.context.projects.get(removed.monitor.project);
+                    self.unpublished.push((project.id, monitor));
+                    project.statuses.remove(monitor);
+                    project.readings.remove(monitor);
+                    out.changes.push(Change::PutDurable(
+                        monitor,
+                        Box::new(removed.state.durable()),
+                    ));
+                }
+                out.save.remove(&monitor);
+                out.replies.push(Box::new(move || {
+                    // The caller may have stopped waiting.
+                    let _ = done.send(());
+                }));
+            }
+            ShardMessage::OperatorAction(action) => self.action(action, now, out),
+            ShardMessage::StepDue { monitor, row } => self.step_due(monitor, *row, now, out),
+            ShardMessage::Undelivered { monitor, row } => self.undelivered(monitor, &row, out),
+            ShardMessage::Views { of, reply } => {
+                let views = views(&self.monitors, of, |watched| watched.state.view(now));
+                out.replies.push(Box::new(move || drop(reply.send(views))));
+            }
+            ShardMessage::Histories { of, reply } => {
+                let histories = views(&self.monitors, Some(of), |it| it.history.clone());
+                out.replies
+                    .push(Box::new(move || drop(reply.send(histories))));
+            }
+        }
+    }
+
+    fn decide_all(&mut self, input: &Input<'_>, now: Time, out: &mut PendingCommit) {
+        let ids: BTreeSet<MonitorId> = self.monitors.keys().copied().collect();
+        for id in ids {
+            let _ = self.decide(id, input.clone(), now, out);
+        }
+    }
+
+    fn summary(
+        &mut self,
+        agent: AgentId,
+        entries: Vec<SummaryEntry>,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
+        let mut open = Vec::new();
+        for entry in entries {
+            let monitor = entry.monitor;
+            let _ = self.decide(monitor, Input::Summary { agent, entry }, now, out);
+            if self
+                .monitors
+                .get(&monitor)
+                .is_some_and(|w| w.state.incident().is_some())
+            {
+                open.push(monitor);
+            }
+        }
+        // Once per start, request another summary from each agent for the open incidents.
+        if !open.is_empty() && self.summary_requested.insert(agent) {
+            self.context.dispatch.request_summary(agent, open);
+        }
+    }
+
+    fn agent_status(&mut self, change: AgentStatusChange, now: Time, out: &mut PendingCommit) {
+        let AgentStatusChange {
+            monitor,
+            agent,
+            region,
+            status,
+        } = change;
+        let _ = self.decide(
+            monitor,
+            Input::Agent {
+                agent,
+                region,
+                status,
+            },
+            now,
+            out,
+        );
+    }
+
+    fn saved(&mut self, monitor: Arc<Monitor>, now: Time, out: &mut PendingCommit) {
+        if let Some(watched) = self.monitors.get_mut(&monitor.id) {
+            watched.monitor = Arc::clone(&monitor);
+        } else {
+            // It has been unknown since its creation, which is seconds ago after a large commit.
+            let created = monitor.created_at.min(now);
+            let state = self
+                .context
+                .monitor_state(&monitor, Default::default(), created);
+            self.adopt(Arc::clone(&monitor), state);
+            let regions = self.quarantined.clone();
+            let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);
+        }
+        let _ = self.decide(monitor.id, Input::Saved(&monitor), now, out);
+        let watched = self.monitors.get(&monitor.id);
+        if watched.is_some_and(|watched| watched.state.incident().is_some()) {
+            self.reroutes.add(monitor.id);
+            out.incident_edited(monitor.project);
+        }
+    }
+
+    fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {
+        let id = action.monitor;
+        let open = self.monitors.get(&id).and_then(|watched| {
+            let name = watched.monitor.spec.name.clone();
+            Some((watched.state.incident()?.clone(), name))
+        });
+        out.action(action, open, now, |by, kind, out| {
+            self.decide(id, Input::Action(by, kind), now, out)
+        });
+    }
+
+    fn step_due(&mut self, monitor: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
+        let is_early = now < self.started + STEPS_WARM_UP;
+        let Some(watched) = self.monitors.get_mut(&monitor) else {
+            out.step(&self.context, row, None, &[], now);
+            return;
+        };
+        let is_warning = matches!(row.subject, RowSubject::Warning(_));
+        let open = watched.state.incident();
+        let is_for_open = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
+        let is_unknown = watched.state.status_summary().status == Status::Unknown;
+        let is_current = {
+            let project = self.context.projects.get(watched.monitor.project);
+            let directory = project.directory.read();
+            watched.is_current(&directory) && has_current_routes(&project.routing(), &directory)
+        };
+        if !is_current
+            || (is_for_open && watched.awaits_results(self.started, now))
+            || (is_warning && is_early && is_unknown)
+        {
+            let next_at = now + POSTPONE;
+            out.row(Row { next_at, ..row });
+            return;
+        }
+        if is_warning {
+            let routing = out.routing(&self.context, watched.monitor.project);
+            out.row(warnings::fire(
+                row,
+                &watched.monitor.spec,
+                &mut watched.state,
+                &routing,
+                now,
+            ));
+            out.save.insert(monitor);
+            return;
+        }
+        if is_for_open && watched.await_checks(&self.context, &row, now, out) {
+            return;
+        }
+        watched.state.refresh_incident(now);
+        let open = watched.state.incident();
+        if let Some(committed) =
+            out.step(&self.context, row, open, &watched.monitor.spec.notify, now)
+        {
+            watched.state.complete(committed);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The messages of a shard owner's mailbox, and queries across all shard owners.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, oneshot};
+use vigilmon_common::decide::{AgentStatus, View};
+use vigilmon_common::id::{AgentId, MonitorId};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::outcome::OutcomeKind;
+use vigilmon_common::recent_history::RecentHistory;
+use vigilmon_common::vote::SummaryEntry;
+use vigilmon_store::RegionResult;
+
+use crate::engine::command::{CommandError, OperatorAction, owner_of, send};
+use crate::engine::directory::SharedDirectory;
+
+/// Receives a value for each requested monitor that the owner has.
+type Reply<T> = oneshot::Sender<Vec<(MonitorId, T)>>;
+
+/// A message to a shard owner.
+pub(crate) enum ShardMessage {
+    /// Live results to store, evaluate and acknowledge.
+    Results {
+        results: Vec<RegionResult>,
+        /// Completed once the results are stored and evaluated.
+        done: oneshot::Sender<()>,
+    },
+    /// Stored results to replay at startup.
+    Replay(Vec<RegionResult>),
+    /// Follows the last [`Self::Replay`].
+    Replayed,
+    /// An agent's vote summary.
+    Summary {
+        agent: AgentId,
+        entries: Vec<SummaryEntry>,
+    },
+    /// Agents were assigned, connected or lost.
+    AgentStatus(Vec<AgentStatusChange>),
+    /// An agent has started or stopped declining these monitors.
+    Declines {
+        agent: AgentId,
+        region: Region,
+        monitors: Vec<MonitorId>,
+        declines: bool,
+    },
+    /// A manual check of a saved monitor has completed in a region.
+    ManualCheck(MonitorId, Region, OutcomeKind),
+    /// These agents were removed. They had no monitors.
+    AgentsRemoved(Vec<AgentId>),
+    /// The complete set of quarantined regions.
+    Quarantined(Vec<Region>),
+    /// A new or updated monitor was committed.
+    Saved(Arc<Monitor>),
+    /// A monitor is being removed, so its open incident must be resolved.
+    Removed {
+        monitor: MonitorId,
+        /// Completed after the commit.
+        done: oneshot::Sender<()>,
+    },
+    /// A manual action on an incident.
+    OperatorAction(OperatorAction),
+    /// An escalation step of a monitor's incident is due.
+    StepDue {
+        monitor: MonitorId,
+        /// The step's outbox entry.
+        row: Box<Row>,
+    },
+    /// A notification of a monitor's incident was skipped or given up.
+    Undelivered {
+        monitor: MonitorId,
+        /// The outbox entry, with its final outcome.
+        row: Box<Row>,
+    },
+    /// Requests the current state of monitors.
+    Views {
+        /// `None` selects all.
+        of: Option<Vec<MonitorId>>,
+        reply: Reply<View>,
+    },
+    /// Requests the recent history of monitors.
+    Histories {
+        of: Vec<MonitorId>,
+        reply: Reply<RecentHistory>,
+    },
+}
+
+/// An agent's new status for one monitor.
+#[derive(Clone, Debug)]
+pub(crate) struct AgentStatusChange {
+    pub(crate) monitor: MonitorId,
+    pub(crate) agent: AgentId,
+    /// The region in which the agent votes.
+    pub(crate) region: Region,
+    pub(crate) status: AgentStatus,
+}
+
+/// The current state of these monitors, or of all if `None`. Each owner replies after processing
+/// its earlier messages.
+pub(crate) async fn views(
+    owners: &[mpsc::Sender<ShardMessage>],
+    directory: &SharedDirectory,
+    of: Option<&[MonitorId]>,
+) -> Result<HashMap<MonitorId, View>, CommandError> {
+    let mut all = query(owners, of, |of, reply| ShardMessage::Views { of, reply }).await?;
+    directory.read().explain_abstentions(&mut all);
+    Ok(all)
+}
+
+/// The recent history of some monitors.
+pub(crate) async fn histories(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: &[MonitorId],
+) -> Result<HashMap<MonitorId, RecentHistory>, CommandError> {
+    let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::Histories {
+        of: of.unwrap_or_default(),
+        reply,
+    };
+    query(owners, Some(of), request).await
+}
+
+/// Sends each owner a request for its share of the monitors, and collects the replies.
+async fn query<T>(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: Option<&[MonitorId]>,
+    request: fn(Option<Vec<MonitorId>>, Reply<T>) -> ShardMessage,
+) -> Result<HashMap<MonitorId, T>, CommandError> {
+    let mut waiting = Vec::new();
+    for (number, owner) in owners.iter().enumerate() {
+        let mine = |id: &&MonitorId| owner_of(**id, owners.len()) == number;
+        let of = of.map(|ids| ids.iter().filter(mine).copied().collect());
+        let (reply, response) = oneshot::channel();
+        send(owner, request(of, reply)).await?;
+        waiting.push(response);
+    }
+    let mut all = HashMap::new();
+    for response in waiting {
+        all.extend(response.await.map_err(|_| CommandError::stopping())?);
+    }
+    Ok(all)
+}

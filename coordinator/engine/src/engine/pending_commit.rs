@@ -1,0 +1,422 @@
+//! The batch commit that shard owners and the heartbeat owner share. An owner collects the effects
+//! of a batch of messages, commits them together, and only then publishes them.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
+use vigilmon_common::incident::{ActionKind, Incident, Refusal, Subject};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::plan::plan;
+use vigilmon_common::notify::reroute::reroute;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::{Row, RowState, RowSubject};
+use vigilmon_common::notify::{dependencies, silenced, warnings};
+use vigilmon_common::time::Time;
+use vigilmon_common::warning::Warning;
+use vigilmon_runtime::fault;
+use vigilmon_store::Change;
+
+use super::audit;
+use super::command::{CommandError, Object, OperatorAction};
+use super::context::EngineContext;
+use super::dependencies::{Changed, Evaluation};
+use super::directory::Key;
+use super::events;
+
+/// The uncommitted effects of one batch.
+#[derive(Default)]
+pub(crate) struct PendingCommit {
+    /// Incidents that changed, in the order of their changes.
+    pub(crate) incidents: Vec<Incident>,
+    /// New and updated outbox entries.
+    pub(crate) rows: Vec<Row>,
+    /// The monitors or heartbeats whose durable state must be saved.
+    pub(crate) save: BTreeSet<MonitorId>,
+    /// Other changes to commit.
+    pub(crate) changes: Vec<Change>,
+    /// Replies to send after the commit.
+    pub(crate) replies: Vec<Box<dyn FnOnce() + Send>>,
+    /// The effects of evaluating the incidents' dependencies.
+    pub(super) dependencies: Evaluation,
+    /// The projects in which something changed that a page may show.
+    changed: BTreeSet<ProjectId>,
+    /// The routing version when the first notification was planned.
+    first_routing: Option<u64>,
+    /// Whether the monitor or heartbeat of an open incident was edited.
+    has_edits: bool,
+}
+
+/// The views of the selected entries of `all`, or of every entry if `None`.
+pub(crate) fn views<T, V>(
+    all: &HashMap<MonitorId, T>,
+    filter: Option<Vec<MonitorId>>,
+    view: impl Fn(&T) -> V,
+) -> Vec<(MonitorId, V)> {
+    let view = |id| Some((id, view(all.get(&id)?)));
+    match filter {
+        None => all.keys().copied().filter_map(view).collect(),
+        Some(ids) => ids.into_iter().filter_map(view).collect(),
+    }
+}
+
+impl PendingCommit {
+    /// The project's current routing. The first call in a batch records the routing version.
+    pub(crate) fn routing(&mut self, context: &EngineContext, project: ProjectId) -> Arc<Routing> {
+        self.first_routing
+            .get_or_insert_with(|| context.projects.routing_version());
+        context.projects.get(project).routing()
+    }
+
+    /// Wakes the project's pages after the commit.
+    pub(crate) fn changed(&mut self, project: ProjectId) {
+        self.changed.insert(project);
+    }
+
+    /// Plans the notifications for an incident transition, adds its event and logs it. Returns the
+    /// incident as it will be committed, for the state that owns it.
+    pub(crate) fn transition(
+        &mut self,
+        context: &EngineContext,
+        (id, notify): (MonitorId, &[ChannelId]),
+        mut incident: Incident,
+        now: Time,
+    ) -> &Incident {
+        // One input can cause two transitions: an overdue deadline's and its own. The second was
+        // decided before the notifications of the first were planned.
+        let before = self.incidents.last();
+        if let Some(before) = before.filter(|before| before.id == incident.id) {
+            incident.told.clone_from(&before.told);
+            incident.scheduled.clone_from(&before.scheduled);
+        }
+        self.dependencies.transition(&incident);
+        self.dependencies.prepare(context, &mut incident, now);
+        let project = incident.project();
+        let routing = self.routing(context, project);
+        let mut next = || context.outbox_ids.next();
+        let rows = plan(&mut incident, notify, &routing, now, &mut next);
+        log_transition(&incident, &rows);
+        let event = Body::of_transition(&incident, &routing.public_url);
+        self.changes
+            .extend(event.map(|body| events::change(project, body)));
+        self.rows.extend(rows);
+        self.save.insert(id);
+        self.put(incident)
+    }
+
+    /// Plans a warning's notifications, and returns the channels that are notified now.
+    pub(crate) fn warning(
+        &mut self,
+        context: &EngineContext,
+        monitor: &Monitor,
+        warning: &Warning,
+    ) -> Vec<ChannelId> {
+        let id = monitor.id;
+        let routing = self.routing(context, monitor.project);
+        let mut next = || context.outbox_ids.next();
+        let notify = warnings::direct_channels(warning, &monitor.spec, &routing);
+        let rows = warnings::plan(warning, &notify, &routing, &mut next);
+        tracing::info!(
+            monitor = %id,
+            event = warning.about.event_type(),
+            reason = %warning.reason.code,
+            messages = rows.len(),
+            "warning notifications queued"
+        );
+        let body = Body::of_warning(warning, &routing.public_url);
+        self.changes.push(events::change(monitor.project, body));
+        let notified = rows
+            .iter()
+            .filter(|row| !row.is_waiting())
+            .map(|row| row.channel)
+            .collect();
+        self.rows.extend(rows);
+        self.save.insert(id);
+        self.changed(monitor.project);
+        notified
+    }
+
+    /// Applies a user's action by calling `decide`. `open` is the open incident and its subject's current name.
+    pub(crate) fn action(
+        &mut self,
+        action: OperatorAction,
+        open: Option<(Incident, Name)>,
+        now: Time,
+        decide: impl FnOnce(String, ActionKind, &mut Self) -> Result<(), Refusal>,
+    ) {
+        let OperatorAction {
+            monitor,
+            incident,
+            by,
+            kind,
+            reply,
+        } = action;
+        let action_name = kind.as_str();
+        let result = match open {
+            Some((open, _)) if open.id == incident && kind.is_redundant(&open) => {
+                self.replies
+                    .push(Box::new(move || drop(reply.send(Ok(open)))));
+                return;
+            }
+            Some((open, name)) if open.id == incident => decide(by.name.clone(), kind, self)
+                .map_err(|refusal| rejection_error(monitor, &name, &refusal)),
+            // The incident ended while the action was queued, and another may have opened.
+            Some(_) | None => Err(not_open(monitor)),
+        };
+        let result = result.and_then(|()| {
+            let incident = self.incidents.last().ok_or_else(|| not_open(monitor))?;
+            let object = format!("incident {}", incident.id);
+            let mut entries = [audit::entry(&by, action_name, &object, "", "", now)];
+            audit::assign(&mut entries, incident.project());
+            self.changes.extend(entries);
+            Ok(incident.clone())
+        });
+        self.replies
+            .push(Box::new(move || drop(reply.send(result))));
+    }
+
+    /// Evaluates a due outbox entry against the `open` incident, and returns that incident for the
+    /// state that owns it. Acknowledgments use the same mailbox, so they cannot race with this.
+    pub(crate) fn step(
+        &mut self,
+        context: &EngineContext,
+        row: Row,
+        open: Option<&Incident>,
+        notify: &[ChannelId],
+        now: Time,
+    ) -> Option<&Incident> {
+        let open = open.filter(|open| row.subject == RowSubject::Incident(open.id));
+        let Some(open) = open else {
+            self.row(silenced::over(row));
+            return None;
+        };
+        let mut incident = open.clone();
+        self.dependencies.prepare(context, &mut incident, now);
+        let routing = self.routing(context, incident.project());
+        Some(self.fire(context, row, incident, notify, &routing, now))
+    }
+
+    /// Evaluates a due outbox entry of an open incident under this routing.
+    pub(crate) fn fire(
+        &mut self,
+        context: &EngineContext,
+        row: Row,
+        mut incident: Incident,
+        notify: &[ChannelId],
+        routing: &Routing,
+        now: Time,
+    ) -> &Incident {
+        let mut next = || context.outbox_ids.next();
+        let rows = silenced::decide(row, &mut incident, notify, routing, now, &mut next);
+        rows.first().into_iter().for_each(log_step);
+        self.rows.extend(rows);
+        self.put(incident)
+    }
+
+    /// Adds the notifications that an open incident lacks after a configuration change. Returns the
+    /// incident if there are any, for the state that owns it. `routing` is from [`Self::routing`].
+    pub(crate) fn reroute(
+        &mut self,
+        context: &EngineContext,
+        routing: &Routing,
+        open: Option<&Incident>,
+        notify: &[ChannelId],
+        now: Time,
+    ) -> Option<&Incident> {
+        let mut incident = open?.clone();
+        self.dependencies.prepare(context, &mut incident, now);
+        let mut next = || context.outbox_ids.next();
+        let rows = reroute(&mut incident, notify, routing, now, &mut next);
+        if rows.is_empty() {
+            return None;
+        }
+        tracing::info!(
+            incident = %incident.id,
+            notifications = rows.len(),
+            "incident rerouted after a configuration change"
+        );
+        self.rows.extend(rows);
+        Some(self.put(incident))
+    }
+
+    /// Applies the state of its ancestors to an open incident. Returns the incident if that has
+    /// changed it, for the state that owns it.
+    pub(super) fn update_holds(
+        &mut self,
+        context: &EngineContext,
+        open: Option<&Incident>,
+        now: Time,
+    ) -> Option<&Incident> {
+        let record = self.dependencies.evaluate(context, open?, now)?;
+        let mut incident = open?.clone();
+        incident.scheduled.dependencies = record;
+        Some(self.put(incident))
+    }
+
+    /// Records that an outbox entry was skipped or abandoned. Returns the incident if that has
+    /// changed it, for the state that owns it.
+    pub(super) fn undelivered(&mut self, open: Option<&Incident>, row: &Row) -> Option<&Incident> {
+        let record = dependencies::undelivered(open?, row)?;
+        let mut incident = open?.clone();
+        incident.scheduled.dependencies = record;
+        Some(self.put(incident))
+    }
+
+    /// The monitors and heartbeats whose incidents have changed, each with the last of them.
+    pub(super) fn changed_monitors(&self) -> Changed {
+        let mut changed = Changed::new();
+        for incident in &self.incidents {
+            if let Subject::Monitor(facts) = &incident.subject {
+                changed.insert((facts.project, facts.id), Some(incident.id));
+            }
+        }
+        changed
+    }
+
+    /// Notes an edit during an open incident, which a silence may no longer match.
+    pub(crate) fn incident_edited(&mut self, project: ProjectId) {
+        self.has_edits = true;
+        self.changed(project);
+    }
+
+    fn put(&mut self, incident: Incident) -> &Incident {
+        self.changed(incident.project());
+        let index = self.incidents.len();
+        self.incidents.push(incident);
+        &self.incidents[index]
+    }
+
+    /// Adds and logs the outbox entry of an evaluated escalation step.
+    pub(crate) fn row(&mut self, row: Row) {
+        log_step(&row);
+        self.rows.push(row);
+    }
+
+    /// Commits, in one batch: the collected changes, the incidents, the monitors' durable state,
+    /// and the outbox entries. `durable` returns a monitor's durable state with its open incident,
+    /// which can change without a transition, as when another region starts failing.
+    pub(crate) async fn commit(
+        &mut self,
+        context: &EngineContext,
+        durable: impl FnMut(MonitorId) -> Option<(Option<Incident>, Change)>,
+    ) -> anyhow::Result<()> {
+        let saved = std::mem::take(&mut self.save).into_iter();
+        let (open, durables): (Vec<_>, Vec<_>) = saved.filter_map(durable).unzip();
+        self.incidents.extend(open.into_iter().flatten());
+        let mut changes = std::mem::take(&mut self.changes);
+        let mut newest: BTreeMap<_, &Incident> = BTreeMap::new();
+        for incident in &self.incidents {
+            newest.insert(incident.id, incident);
+        }
+        let incidents = newest.into_values().cloned().map(Box::new);
+        changes.extend(incidents.map(Change::PutIncident));
+        changes.extend(durables);
+        let rows = self.rows.iter().cloned().map(Box::new);
+        changes.extend(rows.map(Change::PutRow));
+        if changes.is_empty() {
+            return Ok(());
+        }
+        fault::point("before-commit");
+        let events = context.events.begin(&changes);
+        let commit = context.stores.state.commit(changes).await?;
+        fault::point("after-commit");
+        if let Some(events) = events {
+            events.committed(commit);
+        }
+        Ok(())
+    }
+
+    /// Publishes the committed effects. `show` updates the status caches after the incidents are
+    /// visible, so that no reader sees a down status without its incident.
+    pub(crate) fn publish(mut self, context: &EngineContext, show: impl FnOnce()) {
+        for row in &self.rows {
+            let owner = context.projects.owner(&Key::Channel(row.channel));
+            self.changed.insert(owner.id);
+        }
+        for incident in self.incidents {
+            context.uptime.incident(&incident);
+            context
+                .projects
+                .get(incident.project())
+                .incidents
+                .put(incident);
+        }
+        show();
+        if !self.rows.is_empty() {
+            let any_silenced = self.rows.iter().any(Row::is_silenced);
+            context.notifier.added(self.rows);
+            // A silence that ended during the commit has not released these entries.
+            if any_silenced
+                && self
+                    .first_routing
+                    .is_some_and(|first| first != context.projects.routing_version())
+            {
+                context.notifier.silence_ended();
+            }
+        }
+        if !self.dependencies.changed.is_empty() {
+            context.notifier.holds_changed(self.dependencies.changed);
+        }
+        if self.has_edits {
+            context.notifier.silence_ended();
+        }
+        for reply in self.replies {
+            reply();
+        }
+        for project in self.changed {
+            context.projects.get(project).notify_pages();
+        }
+    }
+}
+
+fn rejection_error(monitor: MonitorId, name: &Name, refusal: &Refusal) -> CommandError {
+    let watched = match refusal {
+        Refusal::NotOpen => return not_open(monitor),
+        Refusal::StillDown { .. } => "monitor",
+        Refusal::StillSilent => "heartbeat",
+    };
+    CommandError::Refused {
+        message: format!("the incident for `{name}` cannot be resolved: {refusal}"),
+        hint: format!("acknowledge it (`incident ack`), pause the {watched}, or add --force"),
+    }
+}
+
+fn not_open(monitor: MonitorId) -> CommandError {
+    CommandError::NotFound {
+        object: Object::Incident,
+        reference: format!("of monitor {monitor}"),
+    }
+}
+
+fn log_transition(incident: &Incident, rows: &[Row]) {
+    let messages = rows.iter().filter(|row| !row.is_waiting()).count();
+    if let Some(last) = incident.transitions.last() {
+        tracing::info!(
+            incident = %incident.id,
+            transition = %last.kind,
+            scope = %incident.scope,
+            reason = %incident.reason.code,
+            messages,
+            "incident changed"
+        );
+    }
+}
+
+/// Logs the outcome of a due escalation step.
+fn log_step(row: &Row) {
+    let (channel, key, purpose) = (&row.channel, &row.key, row.purpose);
+    match &row.state {
+        RowState::Suppressed(reason) => {
+            tracing::info!(%channel, key, ?purpose, reason, "escalation step or reminder suppressed");
+        }
+        _ if row.is_waiting() => {
+            let to = row.next_at.to_rfc3339();
+            tracing::info!(%channel, key, ?purpose, to, "escalation step or reminder postponed");
+        }
+        _ => {
+            tracing::info!(%channel, key, ?purpose, "escalation step or reminder queued for delivery")
+        }
+    }
+}

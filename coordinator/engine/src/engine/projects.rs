@@ -1,0 +1,352 @@
+//! The state of each project, and the registry of all projects.
+//!
+//! Everything that users can read is kept per project, so code that holds one [`ProjectState`] cannot
+//! see another project. Only the fleet owner adds and removes projects.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use arc_swap::ArcSwap;
+use tokio::sync::{Semaphore, watch};
+use vigilmon_common::heartbeat::ping_token_taken;
+use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::maintenance::LogChange;
+use vigilmon_common::name::Region;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::project::Project;
+use vigilmon_common::status_page::StatusPage;
+use vigilmon_common::time::Time;
+use vigilmon_store::State;
+
+use super::command::{CommandError, Object};
+use super::directory::{Directory, Index, Key, SharedDirectory};
+use super::incidents::SharedIncidents;
+use super::maintenance::SharedMaintenance;
+use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
+use super::trust::Throttle;
+
+/// Policy simulations that run concurrently in all projects. Each one keeps a processor busy.
+const SIMULATIONS_MAX: usize = 2;
+
+/// One project's resources and their current state.
+pub struct ProjectState {
+    pub(crate) id: ProjectId,
+    settings: ArcSwap<Project>,
+    pub(crate) directory: SharedDirectory,
+    /// Replaced through [`Projects::publish`].
+    routing: ArcSwap<Routing>,
+    /// Open and recently resolved incidents, as last committed.
+    pub incidents: SharedIncidents,
+    pub(crate) maintenance: SharedMaintenance,
+    pub(crate) statuses: MonitorStatuses,
+    pub(crate) readings: MonitorReadings,
+    pub(crate) heartbeat_statuses: HeartbeatStatuses,
+    /// Incremented when something that a page may show has changed.
+    pub(crate) changed: watch::Sender<u64>,
+    pub(crate) throttle: Throttle,
+}
+
+impl ProjectState {
+    pub(crate) fn settings(&self) -> Arc<Project> {
+        self.settings.load_full()
+    }
+
+    pub(crate) fn set_settings(&self, settings: Project) {
+        self.directory.write().set_trusted(settings.trusted);
+        self.settings.store(Arc::new(settings));
+        self.notify_pages();
+    }
+
+    pub(crate) fn routing(&self) -> Arc<Routing> {
+        self.routing.load_full()
+    }
+
+    /// Wakes the project's open pages.
+    pub(crate) fn notify_pages(&self) {
+        self.changed.send_modify(|n| *n += 1);
+    }
+}
+
+/// All projects. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Projects(Arc<Registry>);
+
+struct Registry {
+    default: Arc<ProjectState>,
+    all: RwLock<Tables>,
+    index: Index,
+    routing_version: AtomicU64,
+    simulations: Arc<Semaphore>,
+    public_url: String,
+    epoch: Epoch,
+}
+
+#[derive(Default)]
+struct Tables {
+    by_id: BTreeMap<ProjectId, Arc<ProjectState>>,
+    by_name: BTreeMap<String, Arc<ProjectState>>,
+}
+
+impl Projects {
+    /// Moves the monitors out of `state`.
+    pub(crate) fn load(state: &mut State, public_url: &str, now: Time) -> Self {
+        let index = Index::default();
+        let monitors = std::mem::take(&mut state.monitors).into_values();
+        let mut directories = Directory::load_all(state, monitors, &index, now);
+        let mut load = |settings: Project| {
+            let directory = directories.remove(&settings.id).unwrap_or_default();
+            new_state(settings, directory, public_url, state.epoch)
+        };
+        let stored = state.projects.get(&ProjectId::DEFAULT).cloned();
+        let default = load(stored.unwrap_or_else(Project::default_project));
+        let projects = Self(Arc::new(Registry {
+            default: Arc::clone(&default),
+            all: RwLock::default(),
+            index,
+            routing_version: AtomicU64::new(0),
+            simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
+            public_url: public_url.to_owned(),
+            epoch: state.epoch,
+        }));
+        projects.insert(default);
+        for settings in state.projects.values().filter(|it| !it.id.is_default()) {
+            projects.insert(load(settings.clone()));
+        }
+        for incident in state.incidents.values() {
+            let project = projects.get(incident.project());
+            project.incidents.put(incident.clone());
+        }
+        for record in state.maintenance.values() {
+            let project = projects.get(record.project());
+            project.maintenance.apply([LogChange::Put(record.clone())]);
+        }
+        projects
+    }
+
+    pub(crate) fn default_project(&self) -> &Arc<ProjectState> {
+        &self.0.default
+    }
+
+    /// The permits for policy simulations, which all projects share.
+    pub(super) fn simulations(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.0.simulations)
+    }
+
+    pub(crate) fn find(&self, id: ProjectId) -> Option<Arc<ProjectState>> {
+        match id.is_default() {
+            true => Some(Arc::clone(&self.0.default)),
+            false => self.read().by_id.get(&id).cloned(),
+        }
+    }
+
+    /// Like [`Self::find`], but a removed project is an empty one that nobody else can reach. Work that
+    /// was in progress during the removal therefore has no effect.
+    pub(crate) fn get(&self, id: ProjectId) -> Arc<ProjectState> {
+        self.find(id).unwrap_or_else(|| {
+            let settings = Project {
+                id,
+                trusted: false,
+                ..Project::default_project()
+            };
+            new_state(settings, Directory::default(), "", self.0.epoch)
+        })
+    }
+
+    pub(crate) fn named(&self, name: &str) -> Option<Arc<ProjectState>> {
+        self.read().by_name.get(name).cloned()
+    }
+
+    /// All projects, sorted by name.
+    pub(crate) fn all(&self) -> Vec<Arc<ProjectState>> {
+        self.read().by_name.values().cloned().collect()
+    }
+
+    /// The only project whose directory can contain the key. This is `default` for an unknown key, so
+    /// the caller must still look the key up in that directory.
+    pub(crate) fn owner(&self, key: &Key) -> Arc<ProjectState> {
+        self.get(self.0.index.get(key))
+    }
+
+    /// Adds an empty project.
+    pub(crate) fn add(&self, settings: Project) -> Arc<ProjectState> {
+        let mut directory = Directory::new(settings.id, &self.0.index);
+        directory.set_shared_regions(self.0.default.directory.read().regions_to_share());
+        let project = new_state(settings, directory, &self.0.public_url, self.0.epoch);
+        self.insert(Arc::clone(&project));
+        project
+    }
+
+    /// Unregisters a project and empties it, so that requests in progress find nothing.
+    pub(crate) fn remove(&self, project: &ProjectState) {
+        {
+            let mut all = self.write();
+            all.by_name.remove(project.settings().name.as_str());
+            all.by_id.remove(&project.id);
+        }
+        self.0.index.remove_project(project.id);
+        *project.directory.write() = Directory::new(project.id, &Index::default());
+        for incident in project.incidents.all() {
+            project.incidents.remove(incident.id);
+        }
+        project.notify_pages();
+    }
+
+    /// Derives the project's routing from its directory.
+    pub(crate) fn publish_directory(&self, project: &ProjectState) {
+        let url = project.routing().public_url.clone();
+        let routing = routing(&project.directory.read(), url, self.0.epoch);
+        self.publish(project, routing);
+        project.notify_pages();
+    }
+
+    pub(crate) fn publish(&self, project: &ProjectState, routing: Routing) {
+        project.routing.store(Arc::new(routing));
+        self.0.routing_version.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Incremented after the routing of any project has changed. Read it before the routing.
+    pub(crate) fn routing_version(&self) -> u64 {
+        self.0.routing_version.load(Ordering::SeqCst)
+    }
+
+    /// Passes a change of the shared regions on to the other projects.
+    pub(crate) fn share_regions(&self) {
+        let shared = self.0.default.directory.read().regions_to_share();
+        for project in self.all().iter().filter(|it| !it.id.is_default()) {
+            project
+                .directory
+                .write()
+                .set_shared_regions(Arc::clone(&shared));
+            self.publish_directory(project);
+        }
+    }
+
+    /// The project that owns the region, if it exists.
+    pub(crate) fn region_owner(&self, region: &Region) -> Option<ProjectId> {
+        let owner = self.owner(&Key::Region(region.clone()));
+        let exists = owner.directory.read().regions().contains_key(region);
+        exists.then_some(owner.id)
+    }
+
+    /// Fails if another project owns the region. The error does not name that project.
+    pub(crate) fn check_region_id(
+        &self,
+        project: ProjectId,
+        region: &Region,
+    ) -> Result<(), CommandError> {
+        if self
+            .region_owner(region)
+            .is_none_or(|owner| owner == project)
+        {
+            return Ok(());
+        }
+        Err(CommandError::Refused {
+            message: format!("region `{region}` belongs to another project"),
+            hint: "choose another region ID".to_owned(),
+        })
+    }
+
+    /// Fails if another project uses the ping token with this digest. The error does not name it.
+    pub(crate) fn check_ping_token(
+        &self,
+        project: ProjectId,
+        digest: &[u8; 32],
+    ) -> Result<(), Problem> {
+        let owner = self.owner(&Key::PingToken(*digest));
+        if owner.id != project && owner.directory.read().ping_token_holder(digest).is_some() {
+            return Err(ping_token_taken());
+        }
+        Ok(())
+    }
+
+    /// Fails if another project uses the page's slug or custom domain. The error does not name it.
+    pub(crate) fn check_unique(&self, page: &StatusPage) -> Result<(), CommandError> {
+        let other = |key| Some(self.owner(&key)).filter(|owner| owner.id != page.project);
+        let slug = page.slug.as_str();
+        if other(Key::Slug(slug.to_owned()))
+            .is_some_and(|owner| owner.directory.read().status_page(slug).is_some())
+        {
+            return Err(CommandError::Exists {
+                object: Object::StatusPage,
+                name: slug.to_owned(),
+            });
+        }
+        let Some(host) = &page.host else {
+            return Ok(());
+        };
+        if other(Key::host(host))
+            .is_some_and(|owner| owner.directory.read().status_page_of_host(host).is_some())
+        {
+            let taken = Problem {
+                field: "host".to_owned(),
+                message: format!("`{host}` is already in use"),
+                remedy: "choose another custom domain".to_owned(),
+                dangling: false,
+            };
+            return Err(Problems::from(taken).into());
+        }
+        Ok(())
+    }
+
+    fn insert(&self, project: Arc<ProjectState>) {
+        if !project.id.is_default() {
+            let default = self.0.default.directory.clone();
+            project.directory.write().set_shared_agents(default);
+        }
+        let mut all = self.write();
+        let name = project.settings().name.to_string();
+        all.by_name.insert(name, Arc::clone(&project));
+        all.by_id.insert(project.id, project);
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Tables> {
+        self.0.all.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Tables> {
+        self.0.all.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn new_state(
+    settings: Project,
+    mut directory: Directory,
+    public_url: &str,
+    epoch: Epoch,
+) -> Arc<ProjectState> {
+    directory.set_trusted(settings.trusted);
+    let url = match settings.dashboard_path() {
+        path if path.is_empty() => public_url.to_owned(),
+        path => format!("{}{path}", public_url.trim_end_matches('/')),
+    };
+    Arc::new(ProjectState {
+        id: settings.id,
+        settings: ArcSwap::from_pointee(settings),
+        routing: ArcSwap::from_pointee(routing(&directory, url, epoch)),
+        directory: SharedDirectory::new(directory),
+        incidents: SharedIncidents::default(),
+        maintenance: SharedMaintenance::default(),
+        statuses: MonitorStatuses::default(),
+        readings: MonitorReadings::default(),
+        heartbeat_statuses: HeartbeatStatuses::default(),
+        changed: watch::Sender::new(0),
+        throttle: Throttle::default(),
+    })
+}
+
+fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
+    let region_names = directory
+        .usable_regions()
+        .filter_map(|r| Some((r.region.clone(), r.display_name.clone()?)))
+        .collect();
+    Routing {
+        channels: directory.channels().clone(),
+        routes: directory.routes().clone(),
+        silences: directory.silences().to_vec(),
+        region_names,
+        public_url,
+        epoch,
+    }
+}

@@ -1,0 +1,390 @@
+//! Engine startup: creates the owners from the stored state, and replays unapplied results and
+//! pings, including their effects.
+
+use std::collections::BTreeMap;
+use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::thread;
+
+use tokio::sync::{mpsc, watch};
+use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::decide::{AgentStatus, Constants};
+use vigilmon_common::fleet::budget::Budgets;
+use vigilmon_common::fleet::system;
+use vigilmon_common::incident::IncidentLog;
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::storage::retention::Retention;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
+use vigilmon_runtime::supervisor::{Policy, Supervisor};
+use vigilmon_store::{State, Stores};
+
+use super::accounts::SharedAccounts;
+use super::applied::AppliedWatermark;
+use super::command::owner_of;
+use super::context::{EngineContext, Notifier, OutboxIds};
+use super::dependencies::Ancestors;
+use super::dispatch::Dispatch;
+use super::events::Events;
+use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, assign::Assignments, stored_quarantines};
+use super::handle::{Handle, PendingChecks};
+use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
+use super::janitor;
+use super::mailings::SharedMailings;
+use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
+use super::projects::Projects;
+use super::reroutes::StoredOutbox;
+use super::uptime::{self, SharedUptime};
+use crate::metrics::Metrics;
+
+/// One commit creates fewer than `2^n` outbox entries.
+const OUTBOX_ID_BITS_PER_COMMIT: u32 = 16;
+/// The number of result batches per read during replay.
+const REPLAY_STEP: usize = 256;
+
+/// The engine's dependencies and settings.
+pub struct Options {
+    pub stores: Stores,
+    pub clock: SharedClock,
+    pub notifier: Arc<dyn Notifier>,
+    pub metrics: Arc<Metrics>,
+    /// The number of shard owners, at least one.
+    pub owners: usize,
+    /// The base URL for links to the dashboard.
+    pub public_url: String,
+    /// The agents' address policy. Known only if all agents run in this process.
+    pub probe_addresses: Option<Arc<AddressPolicy>>,
+    /// Whether pings can be received.
+    pub intake: IntakeStatus,
+    /// Maximum total size of the stored ping bodies, in bytes.
+    pub bodies_max: u64,
+}
+
+/// Loads the state, spawns the owners under `tasks`, and replays unapplied inputs.
+///
+/// # Errors
+/// A store failed.
+pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handle> {
+    start_with(options, Constants::default(), tasks).await
+}
+
+/// Like `start`, with custom constants.
+///
+/// # Errors
+/// A store failed.
+pub async fn start_with(
+    options: Options,
+    constants: Constants,
+    tasks: &Supervisor,
+) -> anyhow::Result<Handle> {
+    let state = options.stores.state.load().await?;
+    start_from(state, options, constants, Retention::default(), tasks).await
+}
+
+/// Like [`start_with`], for a caller that has already loaded the state.
+pub async fn start_from(
+    mut state: State,
+    options: Options,
+    constants: Constants,
+    retention: Retention,
+    tasks: &Supervisor,
+) -> anyhow::Result<Handle> {
+    let now = options.clock.now();
+    for agent in state.agents.values_mut() {
+        // The clock may have been set back since.
+        agent.lost_at = agent.lost_at.map(|at| at.min(now));
+    }
+    let uptime = SharedUptime::load(&options.stores, &state, now).await?;
+    let context = build_context(&options, constants, &mut state, uptime, now);
+    let monitors = all_monitors(&context.projects);
+    let (owners, (assignments, statuses)) = thread::scope(|scope| {
+        let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
+        let owners = adopt(&context, &state, &monitors, options.owners.max(1));
+        (
+            owners,
+            assigning.join().unwrap_or_else(|it| resume_unwind(it)),
+        )
+    });
+    for project in context.projects.all() {
+        for (agent, view) in project.directory.write().agents_mut() {
+            view.monitors = assignments.count(*agent);
+        }
+    }
+    let senders = start_owners(owners, tasks);
+    let quarantined = stored_quarantines(&context);
+    for owner in senders.iter() {
+        owner
+            .send(ShardMessage::Quarantined(quarantined.clone()))
+            .await?;
+    }
+    // `Saved` repairs an incident that a crash left open, and evaluates monitors that receive no
+    // agent status.
+    let needs_saved_input = |monitor: &&Arc<Monitor>| {
+        let durable = state.durables.get(&monitor.id);
+        durable.is_some_and(|it| it.incidents.open.is_some()) || !assignments.has_agent(monitor.id)
+    };
+    let saved = monitors.iter().filter(needs_saved_input).cloned().collect();
+    send_initial_inputs(&senders, statuses, saved).await?;
+    replay(&context, &senders, &state).await?;
+
+    let (downtime_sender, downtime) = watch::channel(None);
+    let heartbeats = start_heartbeats(&context, &state, &options, downtime_sender, tasks).await?;
+
+    let (fleet_sender, fleet_mailbox) = mpsc::channel(FLEET_MAILBOX);
+    let fleet = fleet(
+        &context,
+        (&senders, &heartbeats),
+        assignments,
+        &state,
+        &options,
+    );
+    tasks.spawn(
+        "fleet owner",
+        Policy::Critical,
+        fleet.run(fleet_mailbox, downtime, tasks.stop_token()),
+    );
+    tasks.spawn(
+        "janitor",
+        Policy::Critical,
+        janitor::run(context.clone(), retention, tasks.stop_token()),
+    );
+    tasks.spawn(
+        "uptime marks",
+        Policy::Critical,
+        uptime::run(context.clone(), tasks.stop_token()),
+    );
+    tracing::info!(
+        monitors = monitors.len(),
+        heartbeats = state.heartbeats.len(),
+        incidents = state.incidents.values().filter(|i| i.is_open()).count(),
+        "engine started"
+    );
+    let project = Arc::clone(context.projects.default_project());
+    Ok(Handle {
+        context,
+        directory: project.directory.clone(),
+        project,
+        owners: senders,
+        heartbeats,
+        fleet: fleet_sender,
+        pending_checks: PendingChecks::default(),
+        tasks: tasks.clone(),
+    })
+}
+
+fn build_context(
+    options: &Options,
+    constants: Constants,
+    state: &mut State,
+    uptime: SharedUptime,
+    now: Time,
+) -> EngineContext {
+    let newest_row = state.rows.keys().max().copied().unwrap_or_default();
+    // Finished entries are no longer in the state, but the commit number bounds their IDs.
+    let newest_row = newest_row.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
+    let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
+    EngineContext {
+        stores: options.stores.clone(),
+        clock: Arc::clone(&options.clock),
+        epoch: state.epoch,
+        constants: Arc::new(constants),
+        dispatch: Arc::new(Dispatch::new(budgets)),
+        metrics: Arc::clone(&options.metrics),
+        applied: AppliedWatermark::new(state.applied),
+        outbox_ids: Arc::new(OutboxIds::above(newest_row)),
+        notifier: Arc::clone(&options.notifier),
+        projects: Projects::load(state, &options.public_url, now),
+        accounts: SharedAccounts::new(state.accounts.clone()),
+        mailings: SharedMailings::load(state),
+        events: Events::new(state.commit),
+        outvoted: Default::default(),
+        ancestors: Ancestors::load(state.incidents.values()),
+        uptime,
+        older_marks: Default::default(),
+        probe_addresses: options.probe_addresses.clone(),
+    }
+}
+
+/// Restores the assignments. Agents that were connected when the process ended count as
+/// disconnected from now until they reconnect. The others keep their disconnection time.
+fn assign(
+    state: &State,
+    projects: &Projects,
+    monitors: &[Arc<Monitor>],
+    now: Time,
+) -> (Assignments, Vec<AgentStatusChange>) {
+    let mut assignments = Assignments::new(state.epoch, state.revision, projects.clone());
+    for agent in state.agents.values() {
+        assignments.set_agent(agent.id, &agent.region, Some(agent.lost_at.unwrap_or(now)));
+        assignments.set_first_seen(agent.id, agent.first_seen);
+        assignments.set_capabilities(agent.id, &agent.capabilities);
+        if agent.revoked_at.is_some() {
+            assignments.revoke(agent.id);
+        }
+    }
+    // The spans and revisions are already stored.
+    let assigned = assignments.reassign_all(monitors, now);
+    (assignments, assigned.status_changes)
+}
+
+fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<ShardMessage>]> {
+    let start = |owner: Owner| {
+        let (sender, mailbox) = mpsc::channel(MAILBOX);
+        let run = owner.run(mailbox, tasks.stop_token());
+        tasks.spawn("shard owner", Policy::Critical, run);
+        sender
+    };
+    owners.into_iter().map(start).collect()
+}
+
+/// Creates the shard owners, each with the stored state of its monitors.
+fn adopt(
+    context: &EngineContext,
+    stored: &State,
+    monitors: &[Arc<Monitor>],
+    count: usize,
+) -> Vec<Owner> {
+    let now = context.clock.now();
+    let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
+    let outbox = StoredOutbox::new(stored);
+    for monitor in monitors {
+        let routing = context.projects.get(monitor.project).routing();
+        let durable = stored.durables.get(&monitor.id).cloned();
+        let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
+        let rows = outbox.rows(state.incident());
+        state.rebuild_scheduled(&monitor.spec, rows, &routing, now);
+        owners[owner_of(monitor.id, count)].adopt(Arc::clone(monitor), state);
+    }
+    owners
+}
+
+/// The monitors of all projects, ordered by ID.
+fn all_monitors(projects: &Projects) -> Vec<Arc<Monitor>> {
+    let mut all = Vec::new();
+    for project in projects.all() {
+        all.extend(project.directory.read().monitors().cloned());
+    }
+    all.sort_by_cached_key(|monitor| monitor.id);
+    all
+}
+
+/// Starts the heartbeat owner from the stored state and the pings after the last checkpoint.
+async fn start_heartbeats(
+    context: &EngineContext,
+    state: &State,
+    options: &Options,
+    downtimes: watch::Sender<Option<OwnDowntimes>>,
+    tasks: &Supervisor,
+) -> anyhow::Result<Heartbeats> {
+    let (mailbox, messages) = mpsc::channel(heartbeats::MAILBOX);
+    let heartbeats = Heartbeats {
+        mailbox,
+        in_flight: Default::default(),
+        intake: options.intake.clone(),
+    };
+    let mut owner =
+        heartbeats::Owner::new(context.clone(), &heartbeats, downtimes, options.bodies_max);
+    let now = context.clock.now();
+    for project in context.projects.all() {
+        for heartbeat in project.directory.read().heartbeats() {
+            let durable = state.heartbeat_durables.get(&heartbeat.id);
+            let durable = durable.cloned().unwrap_or_default();
+            owner.adopt(heartbeat, durable, now);
+        }
+    }
+    owner.rebuild_scheduled(&StoredOutbox::new(state), now);
+    owner.recover(state.pinged, state.alive).await?;
+    tasks.spawn(
+        "heartbeat owner",
+        Policy::Critical,
+        owner.run(messages, tasks.stop_token()),
+    );
+    Ok(heartbeats)
+}
+
+async fn send_initial_inputs(
+    senders: &[mpsc::Sender<ShardMessage>],
+    statuses: Vec<AgentStatusChange>,
+    saved: Vec<Arc<Monitor>>,
+) -> anyhow::Result<()> {
+    let mut changes: Vec<Vec<AgentStatusChange>> = senders.iter().map(|_| Vec::new()).collect();
+    for change in statuses {
+        debug_assert!(matches!(
+            change.status,
+            AgentStatus::Lost(_) | AgentStatus::Revoked
+        ));
+        changes[owner_of(change.monitor, senders.len())].push(change);
+    }
+    for (owner, changes) in senders.iter().zip(changes) {
+        owner.send(ShardMessage::AgentStatus(changes)).await?;
+    }
+    for monitor in saved {
+        let owner = &senders[owner_of(monitor.id, senders.len())];
+        owner.send(ShardMessage::Saved(monitor)).await?;
+    }
+    Ok(())
+}
+
+/// Replays the results above the watermark, except backfilled ones, which never vote.
+async fn replay(
+    context: &EngineContext,
+    senders: &[mpsc::Sender<ShardMessage>],
+    state: &State,
+) -> anyhow::Result<()> {
+    let mut after = state.applied;
+    let mut count = 0;
+    loop {
+        let chunks = context.stores.history.replay(after, REPLAY_STEP).await?;
+        let Some(last) = chunks.last() else { break };
+        after = last.no;
+        let mut groups: Vec<Vec<_>> = senders.iter().map(|_| Vec::new()).collect();
+        let live = chunks.into_iter().filter(|chunk| !chunk.back_filled);
+        for result in live.flat_map(|chunk| chunk.results) {
+            count += 1;
+            groups[owner_of(result.result.monitor, senders.len())].push(result);
+        }
+        for (owner, results) in senders.iter().zip(groups) {
+            owner.send(ShardMessage::Replay(results)).await?;
+        }
+    }
+    for owner in senders {
+        owner.send(ShardMessage::Replayed).await?;
+    }
+    if count > 0 {
+        // Wait until all owners have committed the effects, before any advances the watermark.
+        views(
+            senders,
+            &context.projects.default_project().directory,
+            Some(&[]),
+        )
+        .await?;
+        tracing::info!(results = count, "stored results replayed");
+    }
+    Ok(())
+}
+
+fn fleet(
+    context: &EngineContext,
+    (senders, heartbeats): (&Arc<[mpsc::Sender<ShardMessage>]>, &Heartbeats),
+    assignments: Assignments,
+    state: &State,
+    options: &Options,
+) -> Fleet {
+    let mut system: BTreeMap<String, IncidentLog> = BTreeMap::new();
+    for (cause, &generation) in &state.generations {
+        system.entry(cause.clone()).or_default().generation = generation;
+    }
+    for open in state.incidents.values().filter(|i| i.is_open()) {
+        if let Some(cause) = system::key_of(open) {
+            system.entry(cause).or_default().open = Some(open.clone());
+        }
+    }
+    Fleet::new(
+        context.clone(),
+        Arc::clone(senders),
+        heartbeats.mailbox.clone(),
+        assignments,
+        system,
+        options.public_url.clone(),
+    )
+}

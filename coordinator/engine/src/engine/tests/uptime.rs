@@ -1,0 +1,244 @@
+//! Uptime on the whole engine: derived from incidents, excluding unobserved time.
+
+use vigilmon_common::heartbeat::Signal;
+use vigilmon_common::status_page::PublicStatus;
+use vigilmon_common::uptime::{Span, Uptime, next_mark};
+use vigilmon_store::DataDir;
+
+use super::*;
+use crate::engine::testkit::every;
+use crate::engine::uptime::mark;
+
+const STEP: Duration = secs(30);
+
+impl World {
+    /// Every 30 s the agents see this, and then it is marked.
+    async fn observe(&self, span: Duration, sees: &[Outcome]) {
+        let until = self.scene.now() + span;
+        while self.scene.now() < until {
+            for (agent, outcome) in sees.iter().enumerate() {
+                self.hear(agent, outcome).await;
+            }
+            self.mark().await;
+            self.scene.clock.advance(STEP);
+        }
+    }
+
+    async fn mark(&self) {
+        let engine = &self.scene.engine;
+        mark(&engine.context).await.unwrap();
+    }
+
+    /// Since it was made.
+    async fn uptime(&self) -> Uptime {
+        let span = Span {
+            from: Time::EPOCH,
+            to: self.scene.now(),
+        };
+        let watched = self.scene.engine.watched("api").unwrap();
+        let uptimes = self.scene.engine.uptime(&[watched], span).await;
+        uptimes.unwrap()[0]
+    }
+
+    /// The coordinator is away for so long.
+    async fn away(self, span: Duration) -> Self {
+        let scene = self.scene.restart(span).await;
+        let mut agents = Vec::new();
+        for region in REGIONS {
+            agents.push(connect(&scene, region, 1).await);
+        }
+        Self {
+            scene,
+            agents,
+            ..self
+        }
+    }
+}
+
+fn minute(time: Time) -> Time {
+    Time::from_millis(time.as_millis() - time.as_millis() % 60_000)
+}
+
+#[tokio::test]
+async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
+    let world = World::start(MonitorDraft::default()).await;
+    let made = world.scene.now();
+    world.observe(secs(600), &[UP, UP, UP]).await;
+    world.observe(secs(300), &[down(), down(), down()]).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let lasted = world.scene.only_incident().duration().unwrap();
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.span.from, made);
+    assert_eq!((uptime.observed, uptime.down), (secs(960), lasted));
+    assert_eq!(uptime.coverage().unwrap().to_string(), "100%");
+
+    world.observe(secs(60), &[down(), down(), down()]).await;
+    let last_mark = world.scene.now() - STEP;
+    let world = world.away(secs(3600)).await;
+    let gap = minute(world.scene.now()).since(minute(last_mark) + secs(60));
+    world.observe(secs(60), &[down(), down(), down()]).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let second = world.scene.engine.incidents(false)[0].duration().unwrap();
+    assert!(second > secs(3600), "it never saw the site up meanwhile");
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.span.length() - uptime.observed, gap);
+    assert_eq!(uptime.down, lasted + second - gap);
+    assert_eq!(uptime.outages, 2);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
+    let world = World::start(MonitorDraft::default()).await;
+    let now = world.scene.now();
+    world.scene.clock.advance(next_mark(now).since(now));
+    assert_eq!(world.status().await.0, Status::Unknown);
+    world.mark().await;
+    for outcome in [UP, down(), down(), UP, UP] {
+        world.scene.clock.advance(secs(5));
+        for agent in 0..REGIONS.len() {
+            world.hear(agent, &outcome).await;
+        }
+    }
+    assert_eq!(world.status().await.0, Status::Up);
+    let lasted = world.scene.only_incident().duration().unwrap();
+    assert!(!lasted.is_zero());
+    assert_eq!(world.uptime().await.down, lasted);
+
+    let world = world.away(secs(300)).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    assert_eq!(world.uptime().await.down, lasted);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_period_keeps_its_figures_after_it_has_left_memory() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.observe(secs(600), &[UP, UP, UP]).await;
+    world.observe(secs(300), &[down(), down(), down()]).await;
+    world.observe(secs(120), &[UP, UP, UP]).await;
+    let before = world.uptime().await;
+    assert_eq!(before.outages, 1);
+    world.observe(secs(120), &[UP, UP, UP]).await;
+
+    let world = world.away(Duration::from_hours(120 * 24)).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let engine = &world.scene.engine;
+    let watched = engine.watched("api").unwrap();
+    let after = engine.uptime(&[watched], before.span).await.unwrap();
+    assert_eq!(after, [before]);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
+    let world = World::start(MonitorDraft::default()).await;
+    let engine = &world.scene.engine;
+    world.mark().await;
+    world.scene.state.commit_takes(3);
+    let http = HttpDraft {
+        url: Some("https://web.example.com/".to_owned()),
+        ..HttpDraft::default()
+    };
+    let draft = MonitorDraft {
+        name: Some("web".to_owned()),
+        kind: Some(http.into()),
+        ..MonitorDraft::default()
+    };
+    let id = engine.create_monitor(by(), draft).await.unwrap().id;
+    world.scene.state.commit_takes(0);
+    let views = engine.views(Some(&[id])).await.unwrap();
+    assert_eq!(views[&id].status, Status::Unknown);
+    world.scene.clock.advance(secs(1));
+    let [uptime, ..] = engine.uptime_lately(&[id])[&id];
+    assert!(uptime.span.length() >= secs(4), "{uptime:?}");
+    assert_eq!(uptime.observed, Duration::ZERO);
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn paused_time_is_not_observed_time() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.observe(secs(300), &[UP, UP, UP]).await;
+    let pause = async |paused| {
+        let paused = world.scene.engine.pause_monitor(by(), "api", paused);
+        paused.await.unwrap();
+        // The owner has told how it stands.
+        world.status().await
+    };
+    pause(true).await;
+    world.observe(secs(600), &[]).await;
+    assert_eq!(world.uptime().await.observed, secs(300));
+    pause(false).await;
+    assert_eq!(world.uptime().await.observed, secs(300), "nobody has voted");
+    world.observe(secs(300), &[UP, UP, UP]).await;
+    let uptime = world.uptime().await;
+    assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
+    assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
+    let lately = world.scene.engine.uptime_lately(&[world.monitor]);
+    assert_eq!(lately[&world.monitor], [uptime; 4]);
+    world.scene.stop().await;
+}
+
+/// Who looks in between, as a status page does, would keep the one without the other.
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
+    let world = World::start(MonitorDraft::default()).await;
+    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
+    let (engine, monitor) = (world.scene.engine.clone(), world.monitor);
+    let is_down = move || {
+        let standing = engine.standing(&[monitor])[0];
+        standing.is_some_and(|one| one.status == PublicStatus::Down)
+    };
+    let (engine, is_shown) = (world.scene.engine.clone(), is_down.clone());
+    let (held, is_held) = std::sync::mpsc::channel();
+    let reader = std::thread::spawn(move || {
+        let _no_outage_can_be_entered = engine.context.uptime.read();
+        held.send(()).unwrap();
+        (0..100).any(|_| {
+            std::thread::sleep(Duration::from_millis(3));
+            is_shown()
+        })
+    });
+    is_held.recv().unwrap();
+    world
+        .pass_seeing(secs(120), &[down(), down(), down()])
+        .await;
+    assert!(!reader.join().unwrap());
+    assert!(is_down());
+    world.scene.stop().await;
+}
+
+#[tokio::test]
+async fn a_restore_keeps_the_uptime_up_to_the_moment_of_the_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = DataDir::open(&folder.path().join("original")).unwrap();
+    let scene = Fixture::start_on(&data).await;
+    let job = scene.create("job", every(86_400)).await;
+    scene.settle().await;
+    scene
+        .clock
+        .advance(next_mark(scene.now()).since(scene.now()));
+    let from = scene.now();
+    // At the only mark, the heartbeat has no ping yet and cannot be evaluated.
+    mark(&scene.engine.context).await.unwrap();
+    for signal in [Signal::Success, Signal::Fail, Signal::Success] {
+        scene.ping(job, signal).await;
+        scene.settle().await;
+        scene.clock.advance(secs(10));
+    }
+    let span = Span {
+        from,
+        to: scene.now(),
+    };
+    let figures = async |scene: &Fixture| {
+        let job = scene.engine.watched("job").unwrap();
+        let uptime = scene.engine.uptime(&[job], span).await.unwrap()[0];
+        (uptime.observed, uptime.down)
+    };
+    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
+    let scene = scene.restored(folder.path(), secs(600)).await;
+    mark(&scene.engine.context).await.unwrap();
+    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
+    scene.stop().await;
+}

@@ -1,0 +1,33 @@
+//! Loads and commits outbox entries. No other part of the notifier accesses the stores.
+
+use std::sync::Arc;
+
+use vigilmon_common::notify::delivery::Change;
+use vigilmon_common::notify::row::Row;
+use vigilmon_store as store;
+use vigilmon_store::{DeliveryRecord, HistoryRecord, StateStore, StoreError};
+
+pub(super) struct Outbox(pub(super) Arc<dyn StateStore>);
+
+impl Outbox {
+    pub(super) async fn load(&self) -> Result<Vec<Row>, StoreError> {
+        self.0.rows().await
+    }
+
+    /// Commits the changes and their delivery records atomically and durably.
+    pub(super) async fn commit(
+        &self,
+        changes: Vec<Change>,
+        records: Vec<DeliveryRecord>,
+    ) -> Result<(), StoreError> {
+        let change = |change| match change {
+            Change::Save(row) => store::Change::PutRow(Box::new(row)),
+            Change::Settle(row) => store::Change::RemoveRow(row.id),
+            Change::Forget(id) => store::Change::RemoveRow(id),
+        };
+        let record = |r| store::Change::Record(HistoryRecord::Delivery(r));
+        let changes = changes.into_iter().map(change);
+        let all = changes.chain(records.into_iter().map(record)).collect();
+        self.0.commit(all).await.map(drop)
+    }
+}

@@ -1,0 +1,104 @@
+//! Builds the delivery log's records. An entry's final record also contains the data needed to
+//! resend it.
+
+use std::time::Duration;
+
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::delivery::{Answer, Change, Refusal};
+use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
+use vigilmon_common::time::Time;
+use vigilmon_store::{DeliveryRecord, DeliveryResult, KeptMessage, RefusalRecord};
+
+use super::worker::Finished;
+
+/// The maximum length of a stored subject, in characters.
+const SUBJECT_MAX: usize = 200;
+/// The maximum size of a stored body, in bytes. A typical one has about 1,000.
+const BODY_MAX: usize = 16 * 1024;
+
+/// The records for a commit: the finished attempt, and entries that reached a final state without
+/// one.
+pub(super) fn records(
+    changes: &[Change],
+    finished: Option<&Finished>,
+    now: Time,
+) -> Vec<DeliveryRecord> {
+    let of_change = |change: &Change| {
+        let row = match change {
+            Change::Save(row) | Change::Settle(row) => row,
+            Change::Forget(_) => return None,
+        };
+        let tried = finished.filter(|f| f.rows.contains(&row.id));
+        let (result, detail) = match &row.state {
+            RowState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
+            RowState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
+            RowState::Dead(why) => (DeliveryResult::Dead, why.clone()),
+            RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
+            RowState::Superseded(by) => (DeliveryResult::Superseded, format!("superseded by {by}")),
+        };
+        let was_tried = tried
+            .is_some_and(|f| !matches!(f.outcome.answer, Answer::Withheld(_) | Answer::Skipped(_)));
+        Some(DeliveryRecord {
+            row: row.id,
+            key: row.key.clone(),
+            channel: row.channel,
+            incident: match &row.subject {
+                RowSubject::Incident(incident) => Some(*incident),
+                RowSubject::Warning(_) | RowSubject::Test(_) => None,
+            },
+            event: row.event.clone(),
+            attempt: if was_tried { row.attempts } else { 0 },
+            at: tried.map_or(now, |f| f.at),
+            took: tried.map_or(Duration::ZERO, |f| f.took),
+            result,
+            detail,
+            subject: subject(row),
+            message: message_for_resend(row),
+            receiver: row.recipients.only.clone(),
+            refusals: tried.map_or_else(Vec::new, |f| refusals(&f.outcome.answer)),
+        })
+    };
+    changes.iter().filter_map(of_change).collect()
+}
+
+fn refusals(answer: &Answer) -> Vec<RefusalRecord> {
+    let refusals = match answer {
+        Answer::ByReceiver { refusals, .. } => refusals.as_slice(),
+        Answer::Delivered | Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => &[],
+    };
+    let record = |rejection: &Refusal| RefusalRecord {
+        receiver: rejection.receiver.clone(),
+        detail: rejection.failure.text.clone(),
+        is_final: rejection.is_final(),
+    };
+    refusals.iter().map(record).collect()
+}
+
+/// The title of an entry's notification.
+pub(super) fn subject(row: &Row) -> String {
+    if row.body.is_empty() {
+        // The notification is built when it is due, from the incident's state at that time.
+        return match row.purpose {
+            Purpose::Reminder(n) => format!("reminder {n}"),
+            _ => "escalation step".to_owned(),
+        };
+    }
+    let body = Body::from_json(&row.body).ok();
+    let message = body.map(|body| Message::render(&body, &row.region_names, None));
+    let title = message.map(|message| message.title).unwrap_or_default();
+    title.chars().take(SUBJECT_MAX).collect()
+}
+
+fn message_for_resend(row: &Row) -> Option<KeptMessage> {
+    let has_message = row.state != RowState::Pending && !row.body.is_empty();
+    (has_message && row.body.len() <= BODY_MAX).then(|| KeptMessage {
+        seq: row.seq,
+        copy_of: match row.purpose {
+            Purpose::Fallback(of) => Some(of),
+            _ => None,
+        },
+        body: row.body.clone(),
+        region_names: row.region_names.clone(),
+    })
+}

@@ -1,0 +1,415 @@
+//! The built-in text of status pages and subscriber emails, in each language. It is read from
+//! `texts/status_pages.toml`, and a test fails if a language lacks an entry.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use vigilmon_common::maintenance::PublicWindow;
+use vigilmon_common::status_page::{Language, PostStatus, PublicStatus};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{DAY, Percent, Uptime};
+
+/// Defines [`Texts`]. A derived `Deserialize` for this many fields compiles to almost 1 MB of code.
+macro_rules! texts {
+    ($($visibility:vis $name:ident,)*) => {
+        /// The texts of one language. Field names match the keys in the file.
+        #[derive(Debug, Default)]
+        pub struct Texts {
+            $($visibility $name: String,)*
+        }
+
+        impl Texts {
+            fn from_table(mut table: HashMap<String, String>) -> Self {
+                let mut texts = Self::default();
+                for (name, text) in [$((stringify!($name), &mut texts.$name),)*] {
+                    *text = table.remove(name).expect("a test finds every text");
+                }
+                debug_assert!(table.is_empty(), "unused texts: {table:?}");
+                texts
+            }
+        }
+    };
+}
+
+texts! {
+    all_up,
+    some_unknown,
+    some_degraded,
+    some_down,
+    all_down,
+    is_investigating,
+    is_identified,
+    is_monitoring,
+    up,
+    unknown,
+    degraded,
+    down,
+    investigating,
+    identified,
+    monitoring,
+    resolved,
+    days_ago,
+    pub today,
+    uptime,
+    uptime_in,
+    pub no_data,
+    bar,
+    pub subscribe_heading,
+    pub subscribe_text,
+    pub subscribe_label,
+    pub subscribe_button,
+    pub subscribe_invalid,
+    pub subscribe_off,
+    pub inbox_heading,
+    pub inbox_text,
+    pub confirm_heading,
+    pub confirm_text,
+    pub confirm_button,
+    pub confirmed_heading,
+    pub confirmed_text,
+    pub unsubscribe_heading,
+    pub unsubscribe_text,
+    pub unsubscribe_button,
+    pub unsubscribed_heading,
+    pub unsubscribed_text,
+    pub link_invalid_heading,
+    pub link_invalid_text,
+    pub link_expired_heading,
+    pub link_expired_text,
+    pub unavailable_heading,
+    pub unavailable_text,
+    started_title,
+    started_text,
+    ended_title,
+    ended_text,
+    maintenance,
+    pub maintenance_planned,
+    pub maintenance_in_progress,
+    maintenance_generic,
+    maintenance_total,
+    affected,
+    more_dates,
+    scheduled_text,
+    completed_title,
+    completed_text,
+    interrupted_title,
+    interrupted_text,
+    pub list_separator,
+    outages,
+    pub not_over,
+    more,
+    pub colon,
+    pub current,
+    pub systems,
+    pub past,
+    pub feed,
+    pub as_of,
+    pub zone,
+    pub empty,
+    pub not_found,
+    pub not_found_text,
+    pub back,
+    pub stale,
+    pub private_heading,
+    pub private_text,
+    pub password,
+    pub password_submit,
+    pub password_wrong,
+    pub password_throttled,
+    pub password_busy,
+    pub email_confirm_subject,
+    pub email_confirm_text,
+    pub email_confirm_footer,
+    pub email_view_page,
+    pub email_footer,
+    pub email_posted,
+    pub email_outages_started,
+    pub email_outages_ended,
+    pub email_maintenance_updated,
+    pub email_maintenance_canceled,
+    pub email_maintenance_ended,
+    pub email_maintenance_period,
+    pub email_maintenance_recurs,
+    decimal,
+    percent,
+    unit_days,
+    unit_hours,
+    unit_minutes,
+    unit_seconds,
+}
+
+static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
+    let file = include_str!("../texts/status_pages.toml");
+    let tables: HashMap<_, _> = toml::from_str(file).expect("a test reads it");
+    let texts = |(language, table)| (language, Texts::from_table(table));
+    tables.into_iter().map(texts).collect()
+});
+
+impl Texts {
+    pub fn of(language: Language) -> &'static Self {
+        &ALL[language.as_str()]
+    }
+
+    /// A page's headline. The status of an open notice overrides the measured status, unless that
+    /// is degraded or worse.
+    pub fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
+        match (measured, notice) {
+            (PublicStatus::Down, _) => &self.all_down,
+            (PublicStatus::Partial, _) => &self.some_down,
+            (PublicStatus::Degraded, _) => &self.some_degraded,
+            (_, Some(PostStatus::Investigating)) => &self.is_investigating,
+            (_, Some(PostStatus::Identified)) => &self.is_identified,
+            (_, Some(PostStatus::Monitoring)) => &self.is_monitoring,
+            (PublicStatus::Maintenance, _) => &self.maintenance_in_progress,
+            (PublicStatus::Unknown, _) => &self.some_unknown,
+            (PublicStatus::Up, _) => &self.all_up,
+        }
+    }
+
+    pub fn status(&self, status: PublicStatus) -> &str {
+        match status {
+            PublicStatus::Up => &self.up,
+            PublicStatus::Unknown => &self.unknown,
+            PublicStatus::Maintenance => &self.maintenance,
+            PublicStatus::Degraded => &self.degraded,
+            PublicStatus::Partial | PublicStatus::Down => &self.down,
+        }
+    }
+
+    pub fn post(&self, status: PostStatus) -> &str {
+        match status {
+            PostStatus::Investigating => &self.investigating,
+            PostStatus::Identified => &self.identified,
+            PostStatus::Monitoring => &self.monitoring,
+            PostStatus::Resolved => &self.resolved,
+        }
+    }
+
+    pub fn days_ago(&self, days: u32) -> String {
+        self.days_ago.replace("{days}", &days.to_string())
+    }
+
+    pub fn bar(&self, days: u32) -> String {
+        self.bar.replace("{days}", &days.to_string())
+    }
+
+    pub fn outages(&self, count: usize) -> String {
+        self.outages.replace("{count}", &count.to_string())
+    }
+
+    /// The title and text of the feed entry for the start of an outage.
+    pub fn outage_started(&self, name: &str, time: &str) -> (String, String) {
+        // The name is inserted last, because it may contain a placeholder.
+        let fill = |text: &str| text.replace("{time}", time).replace("{name}", name);
+        (fill(&self.started_title), fill(&self.started_text))
+    }
+
+    /// The title and text of the feed entry for the end of an outage.
+    pub fn outage_ended(&self, name: &str, time: &str, length: Duration) -> (String, String) {
+        self.outage_update([&self.ended_title, &self.ended_text], name, time, length)
+    }
+
+    /// Like [`Self::outage_ended`], for an outage that continues into a maintenance window.
+    pub fn outage_interrupted(&self, name: &str, time: &str, length: Duration) -> (String, String) {
+        self.outage_update(
+            [&self.interrupted_title, &self.interrupted_text],
+            name,
+            time,
+            length,
+        )
+    }
+
+    fn outage_update(
+        &self,
+        [title, text]: [&str; 2],
+        name: &str,
+        time: &str,
+        length: Duration,
+    ) -> (String, String) {
+        let fill = |text: &str| {
+            let text = text
+                .replace("{time}", time)
+                .replace("{span}", &self.span(length));
+            text.replace("{name}", name)
+        };
+        (fill(title), fill(text))
+    }
+
+    /// The announcement of a window, or a generic text if it has none.
+    pub fn announcement<'a>(&'a self, window: &'a PublicWindow) -> &'a str {
+        match window.announcement.as_str() {
+            "" => &self.maintenance_generic,
+            text => text,
+        }
+    }
+
+    pub fn affected(&self, names: &[String]) -> String {
+        self.affected
+            .replace("{names}", &names.join(&self.list_separator))
+    }
+
+    pub fn more_dates(&self, count: usize) -> String {
+        self.more_dates.replace("{count}", &count.to_string())
+    }
+
+    /// The title and text that announce a window.
+    pub fn maintenance_scheduled(&self, window: &PublicWindow) -> (String, String) {
+        let times = self
+            .scheduled_text
+            .replace("{start}", &utc(window.starts_at));
+        let times = times.replace("{end}", &utc(window.planned_end));
+        let (announcement, affected) = (self.announcement(window), self.affected(&window.affected));
+        let text = format!("{announcement}\n\n{times}\n{affected}");
+        (self.maintenance_planned.clone(), text)
+    }
+
+    /// The title and text for the end of a window.
+    pub fn maintenance_completed(&self, window: &PublicWindow) -> (String, String) {
+        let times = self
+            .completed_text
+            .replace("{start}", &utc(window.starts_at));
+        let times = times.replace("{end}", &utc(window.ends_at));
+        let text = format!("{times}\n{}", self.affected(&window.affected));
+        (self.completed_title.clone(), text)
+    }
+
+    pub fn more(&self, count: usize) -> String {
+        self.more.replace("{count}", &count.to_string())
+    }
+
+    pub fn percent(&self, share: Percent) -> String {
+        let text = share.to_string();
+        let number = text.trim_end_matches('%');
+        self.percent
+            .replace("{n}", &number.replace('.', &self.decimal))
+    }
+
+    /// The uptime, followed by the time under maintenance if there was any.
+    pub fn uptime(&self, totals: &Uptime, days: u32) -> String {
+        let uptime = self.observed_uptime(totals, days);
+        if totals.maintenance.is_zero() {
+            return uptime;
+        }
+        let total = self
+            .maintenance_total
+            .replace("{span}", &self.span(totals.maintenance));
+        format!("{uptime} · {total}")
+    }
+
+    /// `99.95% uptime`, with the observed time if much of `days` is neither observed nor maintenance.
+    fn observed_uptime(&self, totals: &Uptime, days: u32) -> String {
+        let Some(share) = totals.uptime() else {
+            return self.no_data.clone();
+        };
+        let is_short = totals.observed + totals.maintenance < DAY * days * 9 / 10;
+        let text = if is_short {
+            &self.uptime_in
+        } else {
+            &self.uptime
+        };
+        text.replace("{percent}", &self.percent(share))
+            .replace("{span}", &self.span(totals.observed))
+    }
+
+    /// Formats a duration with at most two units.
+    pub fn span(&self, span: Duration) -> String {
+        let seconds = span.as_secs();
+        let (minutes, hours) = (seconds / 60, seconds / 3600);
+        let part = |text: &str, n: u64| text.replace("{n}", &n.to_string());
+        let two = |large: String, small: u64, unit: &str| match small {
+            0 => large,
+            _ => format!("{large} {}", part(unit, small)),
+        };
+        match seconds {
+            0..60 => part(&self.unit_seconds, seconds.max(1)),
+            60..3600 => part(&self.unit_minutes, minutes),
+            3600..86400 => two(
+                part(&self.unit_hours, hours),
+                minutes % 60,
+                &self.unit_minutes,
+            ),
+            _ => two(
+                part(&self.unit_days, hours / 24),
+                hours % 24,
+                &self.unit_hours,
+            ),
+        }
+    }
+}
+
+/// A time in UTC for readers, such as `2026-01-31 14:05`.
+pub fn utc(time: Time) -> String {
+    minute(time).replace('T', " ").replace('Z', "")
+}
+
+/// A time in UTC for scripts, such as `2026-01-31T14:05Z`.
+pub fn minute(time: Time) -> String {
+    let text = time.to_rfc3339();
+    text.chars().take(16).chain(['Z']).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_language_has_every_text() {
+        assert_eq!(ALL.len(), Language::ALL.len());
+        let file = include_str!("../texts/status_pages.toml");
+        let all: HashMap<String, HashMap<String, String>> = toml::from_str(file).unwrap();
+        let filled = |text: &str| {
+            let words = text.split('{').skip(1);
+            words
+                .map(|word| word.split('}').next().unwrap().to_owned())
+                .collect::<BTreeSet<_>>()
+        };
+        for language in Language::ALL {
+            for (name, english) in &all["en"] {
+                let text = &all[language.as_str()][name];
+                assert!(!text.trim().is_empty(), "{name}");
+                assert_eq!(filled(text), filled(english), "{name}: {text}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_headline_is_never_all_up_while_a_notice_is_open() {
+        let texts = Texts::of(Language::English);
+        for status in PostStatus::ALL.into_iter().take(3) {
+            for measured in [
+                PublicStatus::Up,
+                PublicStatus::Unknown,
+                PublicStatus::Maintenance,
+            ] {
+                let said = texts.headline(measured, Some(status));
+                assert!(said.contains("problem"), "{said}");
+            }
+        }
+        assert_eq!(texts.headline(PublicStatus::Up, None), texts.all_up);
+    }
+
+    #[test]
+    fn each_language_has_its_own_percent_format() {
+        assert_eq!(Texts::of(Language::English).percent(Percent::ALL), "100%");
+        assert_eq!(Texts::of(Language::German).percent(Percent::ALL), "100 %");
+    }
+
+    #[test]
+    fn durations_have_at_most_two_units() {
+        let said = |language, seconds| Texts::of(language).span(Duration::from_secs(seconds));
+        for (seconds, text) in [
+            (0, "1 s"),
+            (59, "59 s"),
+            (3599, "59 min"),
+            (3600, "1 h"),
+            (5400, "1 h 30 min"),
+            (90_000, "1 d 1 h"),
+        ] {
+            assert_eq!(said(Language::English, seconds), text);
+        }
+        assert_eq!(said(Language::German, 5400), "1 Std. 30 Min.");
+    }
+}

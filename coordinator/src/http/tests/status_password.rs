@@ -1,0 +1,362 @@
+//! Private pages over a real connection.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use futures_util::future::join_all;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use vigilmon_common::sign_in::throttle::FAILURES_MAX;
+use vigilmon_common::status_page::{Language, PasswordHash, StatusPage, StatusPageDraft};
+use vigilmon_common::uptime::DAY;
+use vigilmon_engine::engine::Actor;
+use vigilmon_engine::texts::Texts;
+
+use crate::http::testkit::{Fixture, TEST_TIMEOUT, TestResponse};
+
+const PASSWORD: &str = "sé:same +&";
+const FORM: &str = "password=s%C3%A9%3Asame+%2B%26";
+const DOMAIN: &str = "acme.example.com";
+const PATHS: [&str; 6] = [
+    "",
+    "/summary.json",
+    "/feed.atom",
+    "/badge/import.svg",
+    "/logo",
+    "/missing",
+];
+
+/// A hash with the cheapest parameters.
+fn hash(password: &str) -> PasswordHash {
+    use argon2::password_hash::phc::{Output, ParamsString, Salt};
+    use argon2::{Algorithm, Argon2, Params, Version};
+
+    let params = Params::new(8, 1, 1, None).unwrap();
+    let (salt, mut output) = ([1; 16], [0; Params::DEFAULT_OUTPUT_LEN]);
+    Argon2::new(Algorithm::Argon2id, Version::V0x13, params.clone())
+        .hash_password_into(password.as_bytes(), &salt, &mut output)
+        .unwrap();
+    let hash = argon2::PasswordHash {
+        algorithm: Algorithm::Argon2id.ident(),
+        version: Some(Version::V0x13.into()),
+        params: ParamsString::try_from(&params).unwrap(),
+        salt: Some(Salt::new(&salt).unwrap()),
+        hash: Some(Output::new(&output).unwrap()),
+    };
+    PasswordHash::new(hash.to_string())
+}
+
+fn draft(slug: &str, password: Option<&str>) -> StatusPageDraft {
+    StatusPageDraft {
+        slug: slug.to_owned(),
+        title: "Secret Project".to_owned(),
+        monitors: vec!["import".to_owned()],
+        host: format!("{slug}.example.com"),
+        logo: "data:image/svg+xml;base64,PHN2Zy8+".to_owned(),
+        password: password.map(hash),
+        ..StatusPageDraft::default()
+    }
+}
+
+async fn save(scene: &Fixture, draft: StatusPageDraft) -> StatusPage {
+    let stored = scene.engine.status_page(&draft.slug).ok();
+    let over = stored.map(|stored| (stored.page.id, None));
+    let saved = scene
+        .engine
+        .save_status_page(Actor::coordinator(), draft, over);
+    saved.await.unwrap()
+}
+
+/// A server with the private page `acme`.
+async fn start() -> Fixture {
+    let scene = Fixture::start().await;
+    scene.heartbeat("import").await;
+    save(&scene, draft("acme", Some(PASSWORD))).await;
+    scene
+}
+
+/// `target` is a method and a path. Each line of `headers` ends with CRLF.
+async fn send(
+    scene: &Fixture,
+    host: &str,
+    target: &str,
+    headers: &str,
+    body: &str,
+) -> TestResponse {
+    let request = format!(
+        "{target} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\ncontent-length: {}\r\n{headers}\r\n{body}",
+        body.len()
+    );
+    scene.send(request.as_bytes()).await
+}
+
+async fn get(scene: &Fixture, path: &str, headers: &str) -> TestResponse {
+    send(scene, "x", &format!("GET /status/{path}"), headers, "").await
+}
+
+async fn submit(scene: &Fixture, slug: &str, form: &str) -> TestResponse {
+    send(scene, "x", &format!("POST /status/{slug}"), "", form).await
+}
+
+fn basic(user: &str, password: &str) -> String {
+    let credentials = STANDARD.encode(format!("{user}:{password}"));
+    format!("authorization: Basic {credentials}\r\n")
+}
+
+fn cookie(signed_in: &TestResponse) -> String {
+    let (pair, _) = signed_in
+        .header("set-cookie")
+        .unwrap()
+        .split_once(';')
+        .unwrap();
+    format!("cookie: other=1; {pair}\r\n")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_requires_the_password_and_reveals_nothing() {
+    let scene = start().await;
+    let id = scene.engine.status_page("acme").unwrap().page.id;
+    let by_id = format!("/status/{id}");
+    let forwarded = format!("x-forwarded-host: {DOMAIN}\r\n");
+    let routes = [
+        ("x", "/status/acme", ""),
+        ("x", by_id.as_str(), ""),
+        (DOMAIN, "/", ""),
+        ("x", "/", forwarded.as_str()),
+    ];
+    for (host, page, headers) in routes {
+        for path in PATHS.into_iter().chain(["/live", "/subscribe"]) {
+            for method in ["GET", "HEAD", "POST", "OPTIONS"] {
+                let target = format!("{method} {page}{path}").replace("//", "/");
+                let answer = send(&scene, host, &target, headers, "").await;
+                assert_eq!(answer.status, 401, "{host} {target}");
+                assert_eq!(answer.header("cache-control"), Some("private"));
+                for absent in ["etag", "access-control-allow-origin", "set-cookie"] {
+                    assert_eq!(answer.header(absent), None, "{target}");
+                }
+                for private in ["Secret Project", "import", "<img"] {
+                    assert!(!answer.body.contains(private), "{target}: {private}");
+                }
+            }
+        }
+    }
+    let signed_in = get(&scene, "acme/summary.json", &basic("", PASSWORD)).await;
+    let conditional = format!("if-none-match: {}\r\n", signed_in.header("etag").unwrap());
+    assert_eq!(
+        get(&scene, "acme/summary.json", &conditional).await.status,
+        401
+    );
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_or_basic_credentials_open_every_route() {
+    let scene = start().await;
+    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let latin1 = STANDARD.encode(b"reader:s\xe9:same +&");
+    for headers in [
+        session.clone(),
+        session + &basic("", "outdated"),
+        basic("anyone", PASSWORD),
+        basic("", "se\u{301}:same +&"),
+        format!("authorization: basic {latin1}\r\n"),
+    ] {
+        for path in PATHS {
+            let answer = get(&scene, &format!("acme{path}"), &headers).await;
+            let expected = if path == "/missing" { 404 } else { 200 };
+            assert_eq!(answer.status, expected, "{path} {headers}");
+            assert_eq!(answer.header("cache-control"), Some("private"));
+            assert_eq!(answer.header("access-control-allow-origin"), None);
+        }
+    }
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_feed_readers_and_scripts_are_challenged() {
+    let scene = start().await;
+    let browser = "user-agent: Mozilla/5.0\r\n";
+    for (path, headers, expected) in [
+        ("acme", "", false),
+        ("acme/live", browser, false),
+        ("acme/logo", browser, false),
+        ("acme/live", "", true),
+        ("acme/feed.atom", browser, true),
+        ("acme/summary.json", "authorization: Basic !!!\r\n", true),
+    ] {
+        let answer = get(&scene, path, headers).await;
+        let is_challenged = answer.header("www-authenticate").is_some();
+        assert_eq!((answer.status, is_challenged), (401, expected), "{path}");
+    }
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_form_is_translated_and_posts_to_its_page() {
+    let scene = start().await;
+    for (path, action) in [("acme", "acme"), ("acme/a/b", "../../acme")] {
+        let form = get(&scene, path, "").await.body;
+        assert!(form.contains(&format!("action=\"{action}\"")), "{form}");
+    }
+    let german = StatusPageDraft {
+        language: "de".to_owned(),
+        ..draft("acme", Some(PASSWORD))
+    };
+    save(&scene, german).await;
+    let rejected = submit(&scene, "acme", "password=canary").await;
+    assert_eq!(
+        (rejected.status, rejected.header("set-cookie")),
+        (401, None)
+    );
+    assert!(
+        rejected
+            .body
+            .contains(&Texts::of(Language::German).password_wrong)
+    );
+    assert!(!rejected.body.contains("canary"));
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_is_scoped_to_its_page() {
+    let scene = start().await;
+    let other = save(&scene, draft("acme2", Some(PASSWORD))).await;
+    let acme = scene
+        .engine
+        .status_page("acme")
+        .unwrap()
+        .page
+        .id
+        .to_string();
+    let https = "origin: https://acme.example.com\r\n";
+    for (host, target, headers, path) in [
+        ("x", "POST /status/acme", "", "/status/acme"),
+        (
+            "x",
+            format!("POST /status/{acme}").as_str(),
+            "",
+            "/status/acme",
+        ),
+        (DOMAIN, "POST /", https, "/"),
+    ] {
+        let answer = send(&scene, host, target, headers, FORM).await;
+        assert_eq!(
+            (answer.status, answer.header("location")),
+            (303, Some(path))
+        );
+        let attributes = answer.header("set-cookie").unwrap();
+        assert!(attributes.contains(&format!("; path={path}; httponly; samesite=lax;")));
+        assert_eq!(attributes.ends_with("; secure"), headers == https);
+    }
+    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let renamed = session.replace(&acme, &other.id.to_string());
+    assert_ne!(renamed, session);
+    assert_eq!(get(&scene, "acme", &session).await.status, 200);
+    assert_eq!(get(&scene, "acme2", &session).await.status, 401);
+    assert_eq!(get(&scene, "acme2", &renamed).await.status, 401);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_expires_after_30_days_even_if_it_is_used() {
+    let scene = start().await;
+    let signed_in = submit(&scene, "acme", FORM).await;
+    let attributes = signed_in.header("set-cookie").unwrap();
+    assert!(attributes.ends_with("; max-age=2592000"), "{attributes}");
+    for (days, expected) in [(29, 200), (1, 401)] {
+        scene.clock.skip(DAY * days);
+        let answer = get(&scene, "acme", &cookie(&signed_in)).await;
+        assert_eq!(answer.status, expected);
+    }
+    let renewed = cookie(&submit(&scene, "acme", FORM).await);
+    assert_eq!(get(&scene, "acme", &renewed).await.status, 200);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guesses_are_throttled_without_locking_out_verified_visitors() {
+    let scene = start().await;
+    save(&scene, draft("other", Some(PASSWORD))).await;
+    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let reader = basic("reader", PASSWORD);
+    assert_eq!(get(&scene, "acme/feed.atom", &reader).await.status, 200);
+
+    for _ in 0..FAILURES_MAX / 2 {
+        assert_eq!(submit(&scene, "acme", "password=guess").await.status, 401);
+        assert_eq!(
+            get(&scene, "acme/feed.atom", &basic("reader", "guess"))
+                .await
+                .status,
+            401
+        );
+    }
+    for throttled in [
+        submit(&scene, "acme", FORM).await,
+        get(&scene, "acme/feed.atom", &basic("reader", "guess")).await,
+        // Another reader's verification must not confirm a guess.
+        get(&scene, "acme/feed.atom", &basic("guesser", PASSWORD)).await,
+    ] {
+        assert_eq!(throttled.status, 429);
+        let seconds: u64 = throttled.header("retry-after").unwrap().parse().unwrap();
+        assert!((1..=60).contains(&seconds), "{seconds}");
+    }
+    assert_eq!(scene.engine.metrics().http.page_password_throttled.get(), 3);
+    assert_eq!(get(&scene, "acme", &session).await.status, 200);
+    assert_eq!(get(&scene, "acme/feed.atom", &reader).await.status, 200);
+    assert_eq!(submit(&scene, "other", FORM).await.status, 303);
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_correct_attempts_are_not_throttled() {
+    let scene = start().await;
+    let attempts = (0..FAILURES_MAX + 4).map(|_| submit(&scene, "acme", FORM));
+    for answer in join_all(attempts).await {
+        assert_eq!(answer.status, 303);
+    }
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_change_of_the_password_ends_sessions_and_verified_credentials() {
+    let scene = start().await;
+    let visitors = [
+        cookie(&submit(&scene, "acme", FORM).await),
+        basic("", PASSWORD),
+    ];
+    let retitled = StatusPageDraft {
+        title: "Acme".to_owned(),
+        ..draft("acme", Some(PASSWORD))
+    };
+    for (edit, expected) in [(retitled, 200), (draft("acme", Some("new")), 401)] {
+        save(&scene, edit).await;
+        for headers in &visitors {
+            assert_eq!(get(&scene, "acme", headers).await.status, expected);
+        }
+    }
+    assert_eq!(get(&scene, "acme", &basic("", "new")).await.status, 200);
+    save(&scene, draft("acme", None)).await;
+    let public = get(&scene, "acme/summary.json", "").await;
+    assert_eq!(public.header("access-control-allow-origin"), Some("*"));
+    assert_eq!(public.header("cache-control"), Some("public, max-age=2"));
+    scene.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_stream_ends_when_the_password_is_changed_removed_or_set() {
+    let scene = start().await;
+    for (before, after) in [(PASSWORD, Some("new")), ("new", None), ("", Some(PASSWORD))] {
+        let request = format!(
+            "GET /status/acme/live HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{}\r\n",
+            basic("", before)
+        );
+        let mut stream = BufReader::new(TcpStream::connect(scene.address).await.unwrap());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut response = String::new();
+        stream.read_line(&mut response).await.unwrap();
+        assert!(response.contains(" 200 "), "{response}");
+        save(&scene, draft("acme", after)).await;
+        let ended = tokio::time::timeout(TEST_TIMEOUT, stream.read_to_string(&mut response));
+        ended.await.expect("the stream ends").unwrap();
+    }
+    scene.stop().await;
+}

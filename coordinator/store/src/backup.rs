@@ -1,0 +1,355 @@
+//! Backups: the state and the long-term history in one file.
+//!
+//! The entries of a file are the data format, the state, and then each history table after an entry
+//! with its name. Values are copied as they are stored, so secrets stay encrypted. The history can
+//! be larger than memory, so it is streamed in both directions.
+//!
+//! A restore verifies the checksum and decodes the state before it writes anything. The restored
+//! state has a new epoch, so agents reload their assignments and old event cursors are rejected.
+//! Results and pings are not backed up, and their numbering starts again.
+
+mod file;
+
+use std::collections::VecDeque;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fs, io};
+
+use futures_util::{Stream, stream};
+use vigilmon_common::id::Epoch;
+use vigilmon_common::time::Time;
+use vigilmon_proto::store::v1 as pb;
+
+use self::file::{Reader, Writer, malformed};
+use super::copy::BATCH_BYTES;
+use super::data_dir::{DataDir, DataDirError};
+use super::error::Cause;
+use super::fjall_tables::FjallTables;
+use super::open::create_atomically;
+use super::record::Seal;
+use super::record::state;
+use super::sled_state;
+use super::tables::{Table, Tables};
+use super::{Entry, FORMAT, State, StoreError, Stores};
+
+/// The key of the data format. Formats up to 13 lack it, and reject it as a state record of an
+/// unknown table. Their error names the version in the header, whereas a new first line would make
+/// them report that the file is not a backup.
+const FORMAT_KEY: &[u8] = b"format";
+/// The key of the entry that starts a history table. Neither store has a key of this length.
+const TABLE_KEY: &[u8] = b"table";
+
+/// Why a backup cannot be restored. Only `Disk` leaves partially restored files.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// The file cannot be read.
+    #[error("cannot read {}: {source}", .file.display())]
+    File {
+        file: PathBuf,
+        source: std::io::Error,
+    },
+    /// The file is not a backup.
+    #[error("{} is not a Vigilmon backup", .0.display())]
+    Foreign(PathBuf),
+    /// The file is corrupt.
+    #[error("{} is corrupt: {cause}; use a different backup", .file.display())]
+    Damaged { file: PathBuf, cause: String },
+    /// A record cannot be decoded.
+    #[error("cannot restore {}: {cause}; use the version that wrote it ({version}) or a newer one, \
+         and the secret.key that was in use at backup time", .file.display())]
+    Unreadable {
+        file: PathBuf,
+        /// The Vigilmon version that wrote the backup.
+        version: String,
+        cause: StoreError,
+    },
+    /// The target directory is not empty.
+    #[error("the directory {} is not empty: it contains `{found}`; choose an empty or new directory", .folder.display())]
+    NotEmpty {
+        folder: PathBuf,
+        /// The name of one of its entries.
+        found: String,
+    },
+    /// The target cannot be used as a data directory.
+    #[error(transparent)]
+    Folder(#[from] DataDirError),
+    /// A write failed.
+    #[error("cannot write to {}: {cause}; you can delete the partially restored files there", .folder.display())]
+    Disk { folder: PathBuf, cause: String },
+}
+
+/// Encodes state entries as a backup file.
+#[must_use]
+pub fn write(entries: &[Entry], version: &str, now: Time) -> Vec<u8> {
+    write_state(entries.to_vec(), version, now, None).finish()
+}
+
+fn write_state(entries: Vec<Entry>, version: &str, now: Time, pings_until: Option<Time>) -> Writer {
+    let mut writer = Writer::new(&pb::BackupHead {
+        version: version.to_owned(),
+        made_ms: now.as_millis(),
+        heard_ms: pings_until.map(Time::as_millis),
+    });
+    writer.entry((FORMAT_KEY.to_vec(), FORMAT.to_be_bytes().to_vec()));
+    entries.into_iter().for_each(|entry| writer.entry(entry));
+    writer
+}
+
+/// Streams a backup of both stores. The stored heartbeats must reflect all pings up to
+/// `pings_until`.
+pub async fn stream(
+    stores: Stores,
+    now: Time,
+    pings_until: Time,
+) -> Result<impl Stream<Item = Result<Vec<u8>, StoreError>>, StoreError> {
+    // Records only move from the state to the history, so this order misses none.
+    let entries = stores.state.export().await?;
+    stores.settle().await?;
+    let tables = stores.history.persistent().map(|it| it.backup_tables());
+    let version = format!("{}, data format {FORMAT}", env!("CARGO_PKG_VERSION"));
+    let export = Export {
+        writer: Some(write_state(entries, &version, now, Some(pings_until))),
+        tables: tables.transpose()?.unwrap_or_default().into(),
+        from: Vec::new(),
+        stores,
+    };
+    Ok(stream::try_unfold(export, |mut export| async move {
+        Ok(export.next_piece().await?.map(|piece| (piece, export)))
+    }))
+}
+
+/// The position of a backup in the history.
+struct Export {
+    stores: Stores,
+    /// `None` once the file is complete.
+    writer: Option<Writer>,
+    tables: VecDeque<Table>,
+    /// The next key of the first table.
+    from: Vec<u8>,
+}
+
+impl Export {
+    async fn next_piece(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
+        while let Some(&table) = self.tables.front()
+            && let Some(history) = self.stores.history.persistent()
+            && let Some(writer) = &mut self.writer
+        {
+            let page = history.page(table, std::mem::take(&mut self.from)).await?;
+            let Some((last, _)) = page.last() else {
+                self.tables.pop_front();
+                continue;
+            };
+            self.from = [last.as_slice(), &[0]].concat();
+            writer.entry((TABLE_KEY.to_vec(), table.name().into_bytes()));
+            page.into_iter().for_each(|entry| writer.entry(entry));
+            return Ok(Some(writer.drain()));
+        }
+        Ok(self.writer.take().map(Writer::finish))
+    }
+}
+
+/// A verified backup that is ready to restore.
+pub struct Backup {
+    pub made_at: Time,
+    /// The Vigilmon version that wrote the backup.
+    pub version: String,
+    pub state: State,
+    entries: Vec<Entry>,
+    pings_until: Option<Time>,
+    /// The first history table, and the rest of the file.
+    history: Option<(Table, Reader)>,
+}
+
+/// Verifies a backup's checksum and decodes its state.
+///
+/// # Errors
+/// The file is not a backup, is corrupt, or cannot be decoded with this version and key.
+pub fn read(file: &Path, seal: &dyn Seal) -> Result<Backup, RestoreError> {
+    let failed = |source: io::Error| match source.kind() {
+        io::ErrorKind::InvalidData => RestoreError::Damaged {
+            file: file.to_owned(),
+            cause: source.to_string(),
+        },
+        _ => RestoreError::File {
+            file: file.to_owned(),
+            source,
+        },
+    };
+    let opened = Reader::open(file).map_err(failed)?;
+    let (head, mut reader) = opened.ok_or_else(|| RestoreError::Foreign(file.to_owned()))?;
+    let unreadable = |cause| RestoreError::Unreadable {
+        file: file.to_owned(),
+        version: head.version.clone(),
+        cause,
+    };
+    let (mut entries, mut first_table) = (Vec::new(), None);
+    while first_table.is_none()
+        && let Some((key, value)) = reader.entry().map_err(failed)?
+    {
+        match key.as_slice() {
+            FORMAT_KEY => check_format(&value).map_err(unreadable)?,
+            TABLE_KEY => first_table = Some(table_named(&value).map_err(failed)?),
+            _ => entries.push((key, value)),
+        }
+    }
+    let pairs = entries.iter().map(|(key, value)| (key, value));
+    let state = state::read(pairs, seal).map_err(unreadable)?;
+    let state = state.ok_or_else(|| RestoreError::Damaged {
+        file: file.to_owned(),
+        cause: "it contains no state".to_owned(),
+    })?;
+    Ok(Backup {
+        made_at: Time::from_millis(head.made_ms),
+        version: head.version,
+        state,
+        entries,
+        pings_until: head.heard_ms.map(Time::from_millis),
+        history: first_table.map(|table| (table, reader)),
+    })
+}
+
+fn check_format(value: &[u8]) -> Result<(), StoreError> {
+    match value.try_into().map(u32::from_be_bytes) {
+        Ok(format) if format <= FORMAT => Ok(()),
+        _ => Err(StoreError::Unreadable {
+            store: "state",
+            record: "data format",
+            cause: format!("it is newer than {FORMAT}"),
+        }),
+    }
+}
+
+fn table_named(name: &[u8]) -> io::Result<Table> {
+    Table::named(&String::from_utf8_lossy(name)).ok_or_else(malformed)
+}
+
+fn restore_history(mut table: Table, mut reader: Reader, to: &dyn Tables) -> Result<(), Cause> {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    while let Some((key, value)) = reader.entry()? {
+        if key == TABLE_KEY {
+            table = table_named(&value)?;
+            continue;
+        }
+        if bytes >= BATCH_BYTES {
+            to.write(std::mem::take(&mut batch), false)?;
+            bytes = 0;
+        }
+        bytes += key.len() + value.len();
+        batch.push((table, key, Some(value)));
+    }
+    to.write(batch, true)
+}
+
+impl Backup {
+    /// Creates the stores in an empty directory, and copies the files in `keys` into it.
+    ///
+    /// # Errors
+    /// The directory is not empty or cannot be written.
+    pub fn restore(
+        self,
+        directory: &Path,
+        keys: &[(&str, Vec<u8>)],
+        epoch: Epoch,
+    ) -> Result<(), RestoreError> {
+        is_empty(directory)?;
+        let data = DataDir::open(directory)?;
+        let disk = |cause: Cause| RestoreError::Disk {
+            folder: directory.to_owned(),
+            cause: cause.to_string(),
+        };
+        for (name, bytes) in keys {
+            write_key(&data.path().join(name), bytes).map_err(|e| disk(e.into()))?;
+        }
+        data.record_format().map_err(|e| disk(e.into()))?;
+        // The state comes last, so that an interrupted restore cannot start without its history.
+        if let Some((table, reader)) = self.history {
+            let create = |at: &Path| restore_history(table, reader, &FjallTables::open(at)?);
+            create_atomically(&data.history(), create).map_err(disk)?;
+        }
+        let writes = state::restored(self.entries, epoch, self.pings_until, &self.state);
+        create_atomically(&data.state(), |at| sled_state::create_with(at, writes)).map_err(disk)
+    }
+}
+
+pub fn is_empty(directory: &Path) -> Result<(), RestoreError> {
+    // A missing directory counts as empty. An unreadable one is rejected when it is opened.
+    let Ok(mut entries) = fs::read_dir(directory) else {
+        return Ok(());
+    };
+    match entries.find_map(|entry| {
+        let name = entry.ok()?.file_name().to_string_lossy().into_owned();
+        (name != super::data_dir::LOST_AND_FOUND).then_some(name)
+    }) {
+        None => Ok(()),
+        Some(found) => Err(RestoreError::NotEmpty {
+            folder: directory.to_owned(),
+            found,
+        }),
+    }
+}
+
+pub fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    use std::io::Write as _;
+    use std::os::unix::fs::OpenOptionsExt as _;
+    let mut options = fs::OpenOptions::new();
+    let mut file = options
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+/// Exports any state store as a backup file, without the history.
+///
+/// # Errors
+/// The store failed.
+pub async fn of(
+    store: &Arc<dyn super::StateStore>,
+    version: &str,
+    now: Time,
+) -> Result<Vec<u8>, StoreError> {
+    Ok(write(&store.export().await?, version, now))
+}
+
+/// Like `of`, for a running coordinator whose stored heartbeats reflect all pings up to
+/// `pings_until`.
+///
+/// # Errors
+/// The store failed.
+pub async fn of_running(
+    store: &Arc<dyn super::StateStore>,
+    version: &str,
+    now: Time,
+    pings_until: Time,
+) -> Result<Vec<u8>, StoreError> {
+    Ok(write_state(store.export().await?, version, now, Some(pings_until)).finish())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Plain;
+
+    #[test]
+    fn a_backup_of_a_newer_format_is_rejected_with_the_required_version() {
+        let newer = (FORMAT_KEY.to_vec(), (FORMAT + 1).to_be_bytes().to_vec());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, write(&[newer], "9.1.0", Time::EPOCH)).unwrap();
+        let error = read(file.path(), &Plain).err().unwrap().to_string();
+        assert!(error.contains("is newer than"), "{error}");
+        assert!(
+            error.contains("the version that wrote it (9.1.0)"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn a_version_that_reads_every_entry_as_state_rejects_a_backup() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, write(&[], "1", Time::EPOCH)).unwrap();
+        let (_, mut reader) = Reader::open(file.path()).unwrap().unwrap();
+        assert!(state::read(reader.entry().unwrap().into_iter(), &Plain).is_err());
+    }
+}

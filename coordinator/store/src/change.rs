@@ -1,0 +1,409 @@
+//! The contents of the state store, and the changes that a commit can make.
+
+use std::collections::BTreeMap;
+
+use vigilmon_common::account::{AccountChange, Accounts, MemberRole};
+use vigilmon_common::decide::Durable;
+use vigilmon_common::heartbeat::{self, Heartbeat};
+use vigilmon_common::id::{
+    AgentId, ChannelId, Epoch, IncidentId, MonitorId, ProjectId, RouteId, SilenceId, StatusPageId,
+    TokenId,
+};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::maintenance::{self, LogChange};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::project::Project;
+use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::mailing::{Mailings, Progress};
+use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
+use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::time::Time;
+
+use super::error::StoreError;
+use super::history::{HistoryNo, HistoryRecord, PendingId};
+
+/// The sequence number of a state commit. It starts at 1 and continues across restarts.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub struct CommitNo(pub u64);
+
+/// The ID of an outbox entry: [`Row::id`].
+pub type RowId = u64;
+
+/// One change to the state. A `Put` replaces the record with the same ID.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Change {
+    PutMonitor(Box<Monitor>),
+    /// Removes a monitor and its decision state, but not its incidents.
+    RemoveMonitor(MonitorId),
+    /// Saves a monitor's decision state, with only the ID of its open incident. The incident needs
+    /// a [`Change::PutIncident`] in the same or an earlier commit.
+    PutDurable(MonitorId, Box<Durable>),
+    PutHeartbeat(Box<Heartbeat>),
+    /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
+    /// [`HistoryStore::remove_pings`](super::HistoryStore::remove_pings).
+    RemoveHeartbeat(MonitorId),
+    /// Saves a heartbeat's decision state, with only the ID of its open incident.
+    PutHeartbeatDurable(MonitorId, Box<heartbeat::Durable>),
+    PutIncident(Box<Incident>),
+    /// Removes an old closed incident that has moved to the history store.
+    RemoveIncident(IncidentId),
+    /// Saves an outbox entry.
+    PutRow(Box<Row>),
+    /// Removes an outbox entry that has a final outcome.
+    RemoveRow(RowId),
+    PutChannel(Box<Channel>),
+    RemoveChannel(ChannelId),
+    PutRoute(Box<Route>),
+    RemoveRoute(RouteId),
+    PutSilence(Box<Silence>),
+    RemoveSilence(SilenceId),
+    /// A record of the maintenance log was saved or deleted.
+    Maintenance(LogChange),
+    PutStatusPage(Box<StatusPage>),
+    /// Removes a status page. Each of its posts needs a [`Change::RemovePost`].
+    RemoveStatusPage(StatusPageId),
+    PutPost(StatusPageId, Box<Post>),
+    /// Removes a post by its number.
+    RemovePost(StatusPageId, u64),
+    /// The subscribers of a status page changed.
+    Subscriber(StatusPageId, SubscriberChange),
+    /// A status page's announced events or pending mailings changed.
+    PutMailings(StatusPageId, Box<Mailings>),
+    /// The cursor of a status page's mailings moved.
+    PutMailingProgress(StatusPageId, Box<Progress>),
+    /// Removes a status page's mailings and their cursor.
+    RemoveMailings(StatusPageId),
+    PutRegion(RegionRecord),
+    RemoveRegion(Region),
+    PutAgent(AgentRecord),
+    RemoveAgent(AgentId),
+    PutAgentToken(AgentTokenRecord),
+    RemoveAgentToken(TokenId),
+    PutApiToken(ApiTokenRecord),
+    RemoveApiToken(TokenId),
+    /// How often a system cause, such as `region_lost:us-east`, has opened an incident.
+    PutGeneration(String, u64),
+    RemoveGeneration(String),
+    /// The revision of the assignments.
+    SetRevision(u64),
+    /// Results up to this batch have been applied.
+    SetApplied(HistoryNo),
+    /// The stored heartbeats reflect all pings up to this number, so the log may drop them.
+    SetPinged(u64),
+    /// The last time at which pings could be received and stored.
+    SetAlive(Time),
+    /// A project's ping key was created or replaced.
+    PutPingKey(PingKeyRecord),
+    RemovePingKey(ProjectId),
+    PutProject(Project),
+    /// Removes only the project's own record and its email count.
+    RemoveProject(ProjectId),
+    PutEmailCount(ProjectId, EmailCount),
+    /// An account, a member, a session or a one-time link changed.
+    Account(AccountChange),
+    /// Starts a new epoch, which invalidates assignments and event cursors.
+    SetEpoch(Epoch),
+    /// A history record, committed atomically with the change that it describes.
+    Record(HistoryRecord),
+    /// A pending record has been written to the history store.
+    Settled(PendingId),
+}
+
+impl Change {
+    /// The project of the resource that this change saves, if users configure such resources.
+    #[doc(hidden)]
+    pub fn resource_owner(&self) -> Option<ProjectId> {
+        match self {
+            Self::PutMonitor(it) => Some(it.project),
+            Self::PutHeartbeat(it) => Some(it.project),
+            Self::PutChannel(it) => Some(it.project),
+            Self::PutRoute(it) => Some(it.project),
+            Self::PutSilence(it) => Some(it.project),
+            Self::PutStatusPage(it) => Some(it.project),
+            Self::PutRegion(it) => Some(it.project),
+            Self::PutAgentToken(it) => Some(it.project),
+            Self::PutPingKey(it) => Some(it.project),
+            _ => None,
+        }
+    }
+}
+
+/// The contents of the state store, except pending history records.
+#[derive(Clone, Debug, PartialEq)]
+pub struct State {
+    /// Identifies this incarnation of the store. A restore changes it.
+    pub epoch: Epoch,
+    /// The newest commit.
+    pub commit: CommitNo,
+    /// Results up to this batch have been applied.
+    pub applied: HistoryNo,
+    /// The stored heartbeats reflect all pings up to this number.
+    pub pinged: u64,
+    /// The last time at which pings could be received and stored. `None` until first recorded.
+    pub alive: Option<Time>,
+    /// The revision of the assignments.
+    pub revision: u64,
+    pub monitors: BTreeMap<MonitorId, Monitor>,
+    /// The decision state of each monitor, including its open incident.
+    pub durables: BTreeMap<MonitorId, Durable>,
+    pub heartbeats: BTreeMap<MonitorId, Heartbeat>,
+    /// The decision state of each heartbeat, including its open incident.
+    pub heartbeat_durables: BTreeMap<MonitorId, heartbeat::Durable>,
+    /// The ping key of the `default` project, once there is one.
+    pub ping_key: Option<PingKeyRecord>,
+    /// The ping keys of the other projects.
+    pub project_ping_keys: BTreeMap<ProjectId, PingKeyRecord>,
+    /// All projects except `default`.
+    pub projects: BTreeMap<ProjectId, Project>,
+    /// The emails that each project sent on the last day on which it sent any.
+    pub email_counts: BTreeMap<ProjectId, EmailCount>,
+    /// Incidents, open and closed.
+    pub incidents: BTreeMap<IncidentId, Incident>,
+    /// The outbox entries.
+    pub rows: BTreeMap<RowId, Row>,
+    pub channels: BTreeMap<ChannelId, Channel>,
+    pub routes: BTreeMap<RouteId, Route>,
+    pub silences: BTreeMap<SilenceId, Silence>,
+    /// The maintenance logs of all projects.
+    pub maintenance: BTreeMap<maintenance::RecordKey, maintenance::Record>,
+    pub status_pages: BTreeMap<StatusPageId, StatusPage>,
+    /// Posts by status page and number.
+    pub posts: BTreeMap<(StatusPageId, u64), Post>,
+    /// The subscribers of each page that has ever had any.
+    pub subscribers: BTreeMap<StatusPageId, Subscribers>,
+    /// The mailings of each page that has subscriptions enabled.
+    pub mailings: BTreeMap<StatusPageId, Mailings>,
+    /// The mailing cursors that have advanced.
+    pub mailing_progress: BTreeMap<StatusPageId, Progress>,
+    pub regions: BTreeMap<Region, RegionRecord>,
+    pub agents: BTreeMap<AgentId, AgentRecord>,
+    pub agent_tokens: BTreeMap<TokenId, AgentTokenRecord>,
+    pub api_tokens: BTreeMap<TokenId, ApiTokenRecord>,
+    /// Accounts, members, sessions and one-time links.
+    pub accounts: Accounts,
+    /// How often each system cause has opened an incident.
+    pub generations: BTreeMap<String, u64>,
+}
+
+impl State {
+    /// The state of a new, empty store.
+    #[must_use]
+    pub fn new(epoch: Epoch) -> Self {
+        Self {
+            epoch,
+            commit: CommitNo::default(),
+            applied: HistoryNo::default(),
+            pinged: 0,
+            alive: None,
+            revision: 0,
+            monitors: BTreeMap::new(),
+            durables: BTreeMap::new(),
+            heartbeats: BTreeMap::new(),
+            heartbeat_durables: BTreeMap::new(),
+            ping_key: None,
+            project_ping_keys: BTreeMap::new(),
+            projects: BTreeMap::new(),
+            email_counts: BTreeMap::new(),
+            incidents: BTreeMap::new(),
+            rows: BTreeMap::new(),
+            channels: BTreeMap::new(),
+            routes: BTreeMap::new(),
+            silences: BTreeMap::new(),
+            maintenance: BTreeMap::new(),
+            status_pages: BTreeMap::new(),
+            posts: BTreeMap::new(),
+            subscribers: BTreeMap::new(),
+            mailings: BTreeMap::new(),
+            mailing_progress: BTreeMap::new(),
+            regions: BTreeMap::new(),
+            agents: BTreeMap::new(),
+            agent_tokens: BTreeMap::new(),
+            api_tokens: BTreeMap::new(),
+            accounts: Accounts::default(),
+            generations: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn change_subscribers(&mut self, page: StatusPageId, change: SubscriberChange) {
+        let subscribers = self.subscribers.entry(page).or_default();
+        subscribers.apply(change);
+        if *subscribers == Subscribers::new() {
+            self.subscribers.remove(&page);
+        }
+    }
+
+    pub(super) fn put_ping_key(&mut self, key: PingKeyRecord) {
+        match key.project.is_default() {
+            true => self.ping_key = Some(key),
+            false => drop(self.project_ping_keys.insert(key.project, key)),
+        }
+    }
+
+    /// Fills in the open incident of each monitor's and heartbeat's decision state.
+    ///
+    /// # Errors
+    /// A decision state refers to an incident that is not stored.
+    pub(super) fn attach_open_incidents(&mut self, store: &'static str) -> Result<(), StoreError> {
+        let monitors = self.durables.iter_mut();
+        let monitors = monitors.map(|(id, durable)| (id, &mut durable.incidents.open));
+        let heartbeats = self.heartbeat_durables.iter_mut();
+        let heartbeats = heartbeats.map(|(id, durable)| (id, &mut durable.incidents.open));
+        for (monitor, open) in monitors.chain(heartbeats) {
+            let Some(open) = open else { continue };
+            let stored = self.incidents.get(&open.id);
+            *open = stored
+                .cloned()
+                .ok_or_else(|| missing_incident_error(store, *monitor, open.id))?;
+        }
+        Ok(())
+    }
+}
+
+/// The error for an open incident that is missing from the store.
+pub(super) fn missing_incident_error(
+    store: &'static str,
+    monitor: MonitorId,
+    incident: IncidentId,
+) -> StoreError {
+    StoreError::Unreadable {
+        store,
+        record: "open incident",
+        cause: format!("monitor {monitor} refers to incident {incident}, which is missing"),
+    }
+}
+
+/// A region: a group of agents with one vote.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct RegionRecord {
+    pub region: Region,
+    /// The name in notifications and pages, if configured.
+    pub display_name: Option<String>,
+    pub created_at: Time,
+    pub project: ProjectId,
+    /// Whether a region of `default` is hidden from other projects. Other regions always are.
+    pub private: bool,
+}
+
+/// An agent that has connected at least once.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct AgentRecord {
+    pub id: AgentId,
+    /// The name that the agent reported.
+    pub name: Name,
+    pub region: Region,
+    /// The token that the agent authenticated with.
+    pub token: TokenId,
+    pub first_seen: Time,
+    /// Only as recent as the last save.
+    pub last_seen: Time,
+    /// When its last session ended. `None` while it is connected, or if it was when the coordinator
+    /// died.
+    pub lost_at: Option<Time>,
+    /// The agent's build version.
+    pub build: String,
+    /// The capabilities that the agent reported.
+    pub capabilities: Vec<String>,
+    /// The revision of its assignments.
+    pub revision: u64,
+    pub revoked_at: Option<Time>,
+    pub project: ProjectId,
+}
+
+/// A token that authenticates the agents of a region. Only its digest is stored.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct AgentTokenRecord {
+    pub id: TokenId,
+    /// SHA-256 of the token.
+    pub digest: [u8; 32],
+    pub region: Region,
+    /// The only agent name that may use it. `None` allows any name.
+    pub agent_name: Option<Name>,
+    /// A user-defined description. May be empty.
+    pub label: String,
+    pub created_at: Time,
+    pub expires_at: Option<Time>,
+    pub revoked_at: Option<Time>,
+    pub project: ProjectId,
+}
+
+impl AgentTokenRecord {
+    /// Whether the token is valid: neither revoked nor expired.
+    #[must_use]
+    pub fn is_good(&self, now: Time) -> bool {
+        self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
+    }
+}
+
+/// An API token. Only its digest is stored.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ApiTokenRecord {
+    pub id: TokenId,
+    /// SHA-256 of the token.
+    pub digest: [u8; 32],
+    pub role: Role,
+    /// The project that the token is bound to.
+    pub project: String,
+    /// A user-defined description. May be empty.
+    pub label: String,
+    pub created_at: Time,
+    pub expires_at: Option<Time>,
+    pub revoked_at: Option<Time>,
+}
+
+impl ApiTokenRecord {
+    /// Whether the token is valid: neither revoked nor expired.
+    #[must_use]
+    pub fn is_good(&self, now: Time) -> bool {
+        self.revoked_at.is_none() && self.expires_at.is_none_or(|at| at > now)
+    }
+}
+
+/// A project's key for pings by slug. It is never stored in plaintext.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PingKeyRecord {
+    /// SHA-256 of the key.
+    pub digest: [u8; 32],
+    /// The encrypted key, so that it can be shown to authorized users.
+    pub sealed: Vec<u8>,
+    pub project: ProjectId,
+}
+
+/// The permissions of an API token.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum Role {
+    /// Full access.
+    Admin,
+    /// Everything except administration, such as tokens and agents.
+    Editor,
+    /// Read-only access.
+    Viewer,
+    /// Can only send heartbeat pings.
+    Ingest,
+}
+
+impl From<MemberRole> for Role {
+    fn from(role: MemberRole) -> Self {
+        match role {
+            MemberRole::Admin => Self::Admin,
+            MemberRole::Editor => Self::Editor,
+            MemberRole::Viewer => Self::Viewer,
+        }
+    }
+}
+
+impl Role {
+    /// The role's name in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Admin => "admin",
+            Self::Editor => "editor",
+            Self::Viewer => "viewer",
+            Self::Ingest => "ingest",
+        }
+    }
+}

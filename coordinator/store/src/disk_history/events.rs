@@ -1,0 +1,81 @@
+//! Reads and expires stored events, which are keyed by cursor.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow::{Break, Continue};
+
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::time::Time;
+
+use super::key;
+use super::read::unreadable;
+use crate::error::Cause;
+use crate::record;
+use crate::record::Stored;
+use crate::tables::{Put, Table, Tables};
+use crate::{EventRecord, PendingId};
+
+/// The key prefix of each project's newest expired event.
+const DROPPED: &[u8] = b"events-dropped";
+/// The maximum number of events deleted in one write.
+const DROP_MAX: usize = 1000;
+
+/// The events after a cursor, oldest first.
+pub(super) fn after(
+    tables: &dyn Tables,
+    after: PendingId,
+    limit: usize,
+) -> Result<Vec<EventRecord>, Cause> {
+    let mut from = key::event(after);
+    from.push(0);
+    let mut found = Vec::new();
+    tables.scan(Table::Events, (&from, key::END), false, |_, value| {
+        if found.len() == limit {
+            return Ok(Break(()));
+        }
+        found.push(read(value)?);
+        Ok(Continue(()))
+    })?;
+    Ok(found)
+}
+
+/// The cursor of a project's newest expired event. Events of other projects do not invalidate its cursors.
+pub(super) fn dropped(tables: &dyn Tables, project: ProjectId) -> Result<PendingId, Cause> {
+    match tables.get(Table::Meta, &dropped_key(project))? {
+        Some(value) => Ok(read(&value)?.cursor),
+        None => Ok(PendingId::START),
+    }
+}
+
+/// Deletes events older than `time` in cursor order, stopping at the first one that is not.
+pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
+    loop {
+        let mut puts: Vec<Put> = Vec::new();
+        let mut newest = BTreeMap::new();
+        tables.scan(Table::Events, (&[], key::END), false, |key, value| {
+            let event = read(value)?;
+            if puts.len() == DROP_MAX || event.at >= time {
+                return Ok(Break(()));
+            }
+            puts.push((Table::Events, key.to_vec(), None));
+            newest.insert(dropped_key(event.project), value.to_vec());
+            Ok(Continue(()))
+        })?;
+        if puts.is_empty() {
+            return Ok(());
+        }
+        puts.extend(
+            newest
+                .into_iter()
+                .map(|(key, event)| (Table::Meta, key, Some(event))),
+        );
+        tables.write(puts, true)?;
+    }
+}
+
+fn dropped_key(project: ProjectId) -> Vec<u8> {
+    [DROPPED, &key::project(project)].concat()
+}
+
+fn read(value: &[u8]) -> Result<EventRecord, Cause> {
+    record::decode(value).map_err(unreadable(EventRecord::NAME))
+}

@@ -1,0 +1,237 @@
+//! Key encoding for the history store. Keys are big-endian tuples, so byte order matches tuple
+//! order.
+
+use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
+use vigilmon_common::identity;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked};
+
+use crate::history::index_time;
+pub(super) use crate::tables::END;
+use crate::{DeliveryPlace, HistoryNo, PendingId};
+
+/// A key builder.
+pub(super) struct Key(Vec<u8>);
+
+impl Key {
+    pub(super) fn new() -> Self {
+        Self(Vec::with_capacity(48))
+    }
+
+    pub(super) fn bytes(mut self, bytes: &[u8]) -> Self {
+        self.0.extend(bytes);
+        self
+    }
+
+    pub(super) fn number(self, number: u64) -> Self {
+        self.bytes(&number.to_be_bytes())
+    }
+
+    /// Times before the epoch sort before those after it.
+    pub(super) fn time(self, time: Time) -> Self {
+        self.number(time.as_millis().cast_unsigned() ^ 1 << 63)
+    }
+
+    /// Appends the monitor's shard, then its ID.
+    pub(super) fn monitor(self, monitor: MonitorId) -> Self {
+        let shard = identity::shard(monitor);
+        self.bytes(&[shard]).bytes(monitor.as_bytes())
+    }
+
+    pub(super) fn done(self) -> Vec<u8> {
+        self.0
+    }
+}
+
+/// The smallest key greater than all keys that start with `prefix`.
+pub(super) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    while end.pop_if(|byte| *byte == u8::MAX).is_some() {}
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    end
+}
+
+pub(super) fn chunk(no: HistoryNo) -> Vec<u8> {
+    Key::new().number(no.0).done()
+}
+
+pub(super) fn chunk_no(key: &[u8]) -> Option<HistoryNo> {
+    Some(HistoryNo(u64::from_be_bytes(key.try_into().ok()?)))
+}
+
+/// The key of a block: one agent's results for one monitor and hour of the day, from one
+/// compaction.
+pub(super) fn block(monitor: MonitorId, hour: u8, agent: AgentId, first: HistoryNo) -> Vec<u8> {
+    let prefix = Key::new().monitor(monitor).bytes(&[hour]);
+    prefix.bytes(agent.as_bytes()).number(first.0).done()
+}
+
+/// Like [`block`], for the results that arrived by a backfill.
+pub(super) fn back_filled_block(
+    monitor: MonitorId,
+    hour: u8,
+    agent: AgentId,
+    first: HistoryNo,
+) -> Vec<u8> {
+    Key(block(monitor, hour, agent, first)).bytes(&[1]).done()
+}
+
+/// The hour in a block's key.
+pub(super) fn block_hour(key: &[u8]) -> Option<u8> {
+    key.get(17).copied()
+}
+
+/// The key prefix of a monitor's blocks for an hour of the day.
+pub(super) fn blocks_of_hour(monitor: MonitorId, hour: u8) -> Vec<u8> {
+    Key::new().monitor(monitor).bytes(&[hour]).done()
+}
+
+/// Returns the monitor in a key of a day or month table, and the first key after that monitor's
+/// range.
+pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
+    let monitor = key.get(1..17)?.try_into().ok()?;
+    Some((MonitorId::from_bytes(monitor), prefix_end(&key[..17])))
+}
+
+/// The key of a monitor's summaries for an hour.
+pub(super) fn summary(monitor: MonitorId, hour: Time) -> Vec<u8> {
+    Key::new().monitor(monitor).time(hour).done()
+}
+
+/// The hour in a summary's key.
+pub(super) fn summary_hour(key: &[u8]) -> Option<Time> {
+    time_of(key.get(17..25)?)
+}
+
+/// Marks an hour as not yet summarized.
+pub(super) fn unsummarised(hour: Time) -> Vec<u8> {
+    Key::new().time(hour).done()
+}
+
+/// Marks one monitor's hour as needing a new summary.
+pub(super) fn unsummarised_of(hour: Time, monitor: MonitorId) -> Vec<u8> {
+    Key::new().time(hour).monitor(monitor).done()
+}
+
+/// Decodes such a marker into its hour and monitor. No monitor means all monitors.
+pub(super) fn unsummarised_parts(key: &[u8]) -> Option<(Time, Option<MonitorId>)> {
+    let (hour, monitor) = key.split_at_checked(8)?;
+    let monitor = monitor.get(1..17).map(<[u8; 16]>::try_from);
+    let monitor = monitor.transpose().ok()?.map(MonitorId::from_bytes);
+    Some((time_of(hour)?, monitor))
+}
+
+/// The inverse of [`Key::time`].
+pub(super) fn time_of(bytes: &[u8]) -> Option<Time> {
+    let number = u64::from_be_bytes(bytes.try_into().ok()?) ^ 1 << 63;
+    Some(Time::from_millis(number.cast_signed()))
+}
+
+/// The prefix of a project's audit entries and incidents, so that a query reads only its own range.
+/// `default` has none. The other prefixes sort before every timestamp.
+pub(super) fn project(project: ProjectId) -> Vec<u8> {
+    match project.is_default() {
+        true => Vec::new(),
+        false => Key::new().bytes(&[0]).bytes(project.as_bytes()).done(),
+    }
+}
+
+/// The start of a project's range.
+pub(super) fn project_start(id: ProjectId) -> Vec<u8> {
+    if id.is_default() {
+        vec![1]
+    } else {
+        project(id)
+    }
+}
+
+pub(super) fn audit(owner: ProjectId, at: Time, position: PendingId) -> Vec<u8> {
+    Key(project(owner)).time(at).bytes(&event(position)).done()
+}
+
+pub(super) fn deliveries(channel: ChannelId, at: Time) -> Vec<u8> {
+    Key::new().bytes(channel.as_bytes()).time(at).done()
+}
+
+pub(super) fn delivery(channel: ChannelId, position: DeliveryPlace) -> Vec<u8> {
+    let prefix = Key::new().bytes(&deliveries(channel, position.at));
+    let attempt = position.attempt.to_be_bytes();
+    prefix.number(position.row).bytes(&attempt).done()
+}
+
+pub(super) fn spans(monitor: MonitorId) -> Vec<u8> {
+    Key::new().monitor(monitor).done()
+}
+
+pub(super) fn span(monitor: MonitorId, from: Time, agent: AgentId) -> Vec<u8> {
+    let from = Key::new().monitor(monitor).time(from);
+    from.bytes(agent.as_bytes()).done()
+}
+
+/// The key prefix of a heartbeat's pings.
+pub(super) fn pings(heartbeat: MonitorId) -> Vec<u8> {
+    Key::new().monitor(heartbeat).done()
+}
+
+/// The key of a position in a heartbeat's ring buffer of pings.
+pub(super) fn ping(heartbeat: MonitorId, position: u8) -> Vec<u8> {
+    Key::new().monitor(heartbeat).bytes(&[position]).done()
+}
+
+/// The key of a ping group: its first and last sequence numbers.
+pub(super) fn ping_group((first, last): (u64, u64)) -> Vec<u8> {
+    Key::new().number(first).number(last).done()
+}
+
+/// The inverse of `ping_group`.
+pub(super) fn ping_span(key: &[u8]) -> Option<(u64, u64)> {
+    let (first, last) = key.split_at_checked(8)?;
+    let number = |bytes: &[u8]| Some(u64::from_be_bytes(bytes.try_into().ok()?));
+    Some((number(first)?, number(last)?))
+}
+
+pub(super) fn ping_body(seq: u64) -> Vec<u8> {
+    Key::new().number(seq).done()
+}
+
+pub(super) fn event(cursor: PendingId) -> Vec<u8> {
+    let prefix = Key::new().number(cursor.commit.0);
+    prefix.bytes(&cursor.place.to_be_bytes()).done()
+}
+
+pub(super) fn incidents(owner: ProjectId, at: Time) -> Vec<u8> {
+    Key(project(owner)).time(at).done()
+}
+
+pub(super) fn incident(owner: ProjectId, at: Time, id: IncidentId) -> Vec<u8> {
+    Key(project(owner)).time(at).bytes(id.as_bytes()).done()
+}
+
+pub(super) fn incidents_of(monitor: MonitorId, at: Time) -> Vec<u8> {
+    Key::new().monitor(monitor).time(at).done()
+}
+
+pub(super) fn incident_of(monitor: MonitorId, at: Time, id: IncidentId) -> Vec<u8> {
+    let prefix = Key::new().bytes(&incidents_of(monitor, at));
+    prefix.bytes(id.as_bytes()).done()
+}
+
+/// The lower bound for the keys of marks indexed at or after `time`.
+pub(super) fn marks(time: Time) -> Vec<u8> {
+    Key::new().time(time).done()
+}
+
+pub(super) fn mark(mark: &Mark) -> Vec<u8> {
+    let key = Key::new().time(index_time(mark));
+    match mark.what {
+        Marked::Running => key.bytes(&[0]),
+        Marked::Unjudged(monitor) => key.bytes(&[1]).bytes(monitor.as_bytes()),
+        Marked::Down(monitor, incident) => {
+            let prefix = key.bytes(&[2]).bytes(monitor.as_bytes());
+            prefix.bytes(incident.as_bytes())
+        }
+    }
+    .done()
+}

@@ -1,0 +1,270 @@
+//! History queries. Result queries read the log first, then the sealed blocks.
+
+use std::collections::HashSet;
+use std::ops::ControlFlow::{self, Break, Continue};
+
+use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
+use vigilmon_common::incident::Incident;
+use vigilmon_common::simulation::RecordedResult;
+use vigilmon_common::time::Time;
+
+use super::key;
+use crate::error::Cause;
+use crate::history::{deduplicate, hour_of_day};
+use crate::record;
+use crate::record::{Invalid, Stored, results};
+use crate::tables::{Table, Tables};
+use crate::{
+    AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, PendingId,
+    RegionResult, ResultQuery,
+};
+
+const HOUR_MILLIS: i64 = 60 * 60 * 1000;
+const DAY_MILLIS: i64 = 24 * HOUR_MILLIS;
+
+/// Converts a decoding error into a store error that includes the record type.
+pub(super) fn unreadable(record_type: &'static str) -> impl Fn(Invalid) -> Cause {
+    move |e| Cause::new(format!("cannot read {record_type}: {}", e.0))
+}
+
+pub(super) fn replay(
+    tables: &dyn Tables,
+    after: HistoryNo,
+    limit: usize,
+) -> Result<Vec<Chunk>, Cause> {
+    let from = key::chunk(HistoryNo(after.0.saturating_add(1)));
+    let mut chunks = Vec::new();
+    tables.scan(Table::Log, (&from, key::END), false, |key, value| {
+        if chunks.len() == limit {
+            return Ok(Break(()));
+        }
+        let no = key::chunk_no(key)
+            .ok_or_else(|| Cause::new("a result group has no sequence number"))?;
+        let head = results::Header::read(value).map_err(unreadable("result group"))?;
+        let results = results::decode(value).map_err(unreadable("result group"))?;
+        chunks.push(Chunk {
+            no,
+            back_filled: head.back_filled,
+            results,
+        });
+        Ok(Continue(()))
+    })?;
+    Ok(chunks)
+}
+
+pub(super) fn results(
+    tables: &dyn Tables,
+    query: &ResultQuery,
+) -> Result<Vec<RegionResult>, Cause> {
+    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
+    let mut found = logged(tables, query)?;
+    for day in tables.days().into_iter().rev() {
+        if sealed(tables, query, day, &mut found)?.is_break() {
+            break;
+        }
+    }
+    Ok(query.select(found))
+}
+
+/// All results of a query, regardless of its limit. Only the blocks of its hours are read.
+pub(super) fn recorded_results(
+    tables: &dyn Tables,
+    query: &ResultQuery,
+) -> Result<Vec<RecordedResult>, Cause> {
+    let (mut found, mut group) = (Vec::new(), Vec::new());
+    let mut scan = |table: Table, range: (&[u8], &[u8])| {
+        tables.scan(table, range, false, |_, value| {
+            if let Some(head) = matching_head(value, query)? {
+                collect_matching(value, query, &mut group)?;
+                found.extend(group.drain(..).map(|one| one.recorded(head.back_filled)));
+            }
+            Ok(Continue(()))
+        })
+    };
+    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
+    scan(Table::Log, (&[], key::END))?;
+    for day in tables.days() {
+        if let Some((from, to)) = block_range(query, day) {
+            scan(Table::Day(day), (&from, &to))?;
+        }
+    }
+    deduplicate(&mut found);
+    Ok(found)
+}
+
+/// The key range of a day's blocks in the hours of the query. `None` if the query excludes the day.
+fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
+    let first = query.from.as_millis().max(day * DAY_MILLIS);
+    let end = query.to.as_millis().min((day + 1) * DAY_MILLIS);
+    let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
+    (first < end).then(|| (blocks(first), key::prefix_end(&blocks(end - 1))))
+}
+
+/// The header of a group or block, if it can contain results of the query.
+fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Header>, Cause> {
+    let head = results::Header::read(value).map_err(unreadable("result group"))?;
+    let overlaps = head.earliest < query.to && head.latest >= query.from;
+    Ok((overlaps && head.contains(query.monitor)).then_some(head))
+}
+
+fn logged(tables: &dyn Tables, query: &ResultQuery) -> Result<Vec<RegionResult>, Cause> {
+    let mut found = Vec::new();
+    tables.scan(Table::Log, (&[], key::END), false, |_, value| {
+        if matching_head(value, query)?.is_some() {
+            collect_matching(value, query, &mut found)?;
+        }
+        Ok(Continue(()))
+    })?;
+    Ok(found)
+}
+
+fn collect_matching(
+    value: &[u8],
+    query: &ResultQuery,
+    found: &mut Vec<RegionResult>,
+) -> Result<(), Cause> {
+    let results = results::decode_where(value, |monitor| monitor == query.monitor);
+    let results = results.map_err(unreadable("result group"))?;
+    found.extend(results.into_iter().filter(|r| query.matches(r)));
+    Ok(())
+}
+
+/// Adds a day's results, newest hour first, until the query's limit is reached.
+fn sealed(
+    tables: &dyn Tables,
+    query: &ResultQuery,
+    day: i64,
+    found: &mut Vec<RegionResult>,
+) -> Result<ControlFlow<()>, Cause> {
+    let Some((from, to)) = block_range(query, day) else {
+        return Ok(Continue(()));
+    };
+    let mut newer = None;
+    let mut flow = Continue(());
+    tables.scan(Table::Day(day), (&from, &to), true, |key, value| {
+        let hour =
+            key::block_hour(key).ok_or_else(|| Cause::new("a result block has no timestamp"))?;
+        if newer.is_some_and(|newer| newer != hour) {
+            // All later hours have been read completely.
+            let seen_from = day * DAY_MILLIS + i64::from(hour + 1) * HOUR_MILLIS;
+            if has_enough(query, found, Time::from_millis(seen_from)) {
+                flow = Break(());
+                return Ok(flow);
+            }
+        }
+        newer = Some(hour);
+        collect_matching(value, query, found)?;
+        Ok(Continue(()))
+    })?;
+    if flow.is_continue() && has_enough(query, found, Time::from_millis(day * DAY_MILLIS)) {
+        flow = Break(());
+    }
+    Ok(flow)
+}
+
+/// Whether the results since `seen_from`, which must be complete, reach the query's limit.
+fn has_enough(query: &ResultQuery, found: &[RegionResult], seen_from: Time) -> bool {
+    if found.len() < query.limit {
+        return false;
+    }
+    let newer = found.iter().filter(|r| r.result.started >= seen_from);
+    let distinct: HashSet<_> = newer.map(RegionResult::natural_key).collect();
+    distinct.len() >= query.limit
+}
+
+/// Up to `limit` records of a key range, in descending order.
+fn newest_first<T: Stored>(
+    tables: &dyn Tables,
+    table: Table,
+    (from, to): (&[u8], &[u8]),
+    limit: usize,
+) -> Result<Vec<T>, Cause> {
+    let mut found = Vec::new();
+    tables.scan(table, (from, to), true, |_, value| {
+        if found.len() == limit {
+            return Ok(Break(()));
+        }
+        found.push(record::decode(value).map_err(unreadable(T::NAME))?);
+        Ok(Continue(()))
+    })?;
+    Ok(found)
+}
+
+pub(super) fn incidents(
+    tables: &dyn Tables,
+    project: ProjectId,
+    monitor: Option<MonitorId>,
+    before: Time,
+    limit: usize,
+) -> Result<Vec<Incident>, Cause> {
+    let Some(monitor) = monitor else {
+        let range = (
+            &*key::project_start(project),
+            &*key::incidents(project, before),
+        );
+        return newest_first(tables, Table::Incidents, range, limit);
+    };
+    let first = key::incidents_of(monitor, Time::from_millis(i64::MIN));
+    let range = (&*first, &*key::incidents_of(monitor, before));
+    let mut found = Vec::new();
+    tables.scan(Table::IncidentsOf, range, true, |key, prefix| {
+        // The value is the prefix of the monitor's project.
+        if found.len() == limit || prefix != key::project(project) {
+            return Ok(Break(()));
+        }
+        // The incident's key follows the shard and the monitor ID.
+        let incident_key = key
+            .get(17..)
+            .ok_or_else(|| Cause::new("an incident has no key"))?;
+        let value = tables.get(Table::Incidents, &[prefix, incident_key].concat())?;
+        // Retention can delete it during this scan, and a recovered copy can lack it.
+        if let Some(value) = value {
+            found.push(record::decode(&value).map_err(unreadable(Incident::NAME))?);
+        }
+        Ok(Continue(()))
+    })?;
+    Ok(found)
+}
+
+pub(super) fn audit(
+    tables: &dyn Tables,
+    project: ProjectId,
+    (at, place): (Time, PendingId),
+    limit: usize,
+) -> Result<Vec<AuditEntry>, Cause> {
+    let range = (
+        &*key::project_start(project),
+        &*key::audit(project, at, place),
+    );
+    newest_first(tables, Table::Audit, range, limit)
+}
+
+pub(super) fn deliveries(
+    tables: &dyn Tables,
+    channel: ChannelId,
+    before: DeliveryPlace,
+    limit: usize,
+) -> Result<Vec<DeliveryRecord>, Cause> {
+    let first = key::deliveries(channel, Time::from_millis(i64::MIN));
+    let end = key::delivery(channel, before);
+    let range = (&*first, &*end);
+    newest_first(tables, Table::Deliveries, range, limit)
+}
+
+pub(super) fn spans(
+    tables: &dyn Tables,
+    monitor: MonitorId,
+    from: Time,
+    to: Time,
+) -> Result<Vec<AssignmentSpan>, Cause> {
+    let prefix = key::spans(monitor);
+    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
+    let mut found = Vec::new();
+    tables.scan(Table::Spans, range, false, |_, value| {
+        let span: AssignmentSpan =
+            record::decode(value).map_err(unreadable(AssignmentSpan::NAME))?;
+        found.extend(span.overlaps(from, to).then_some(span));
+        Ok(Continue(()))
+    })?;
+    Ok(found)
+}

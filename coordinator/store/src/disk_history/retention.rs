@@ -1,0 +1,83 @@
+//! Deletes expired log entries, incidents and assignment spans.
+//!
+//! It follows the stored keys, so it also covers projects, channels and monitors that were removed.
+
+use std::ops::ControlFlow::{Break, Continue};
+
+use vigilmon_common::storage::retention::Retention;
+use vigilmon_common::time::Time;
+
+use super::{DiskHistory, key};
+use crate::error::Cause;
+use crate::tables::{Table, Tables};
+use crate::{AssignmentSpan, StoreError, record};
+
+/// The most entries that one write deletes.
+const BATCH_MAX: usize = 1000;
+
+impl DiskHistory {
+    /// Deletes the records that are older than their retention period.
+    #[doc(hidden)]
+    pub async fn expire(&self, retention: Retention, now: Time) -> Result<(), StoreError> {
+        // The number is the length of a key after its timestamp.
+        for (table, suffix, period) in [
+            (Table::Audit, 12, retention.audit),
+            (Table::Deliveries, 12, retention.deliveries),
+            (Table::IncidentsOf, 16, retention.incidents),
+            (Table::Incidents, 16, retention.incidents),
+        ] {
+            let Some(period) = period else { continue };
+            let mut next = Some(Vec::new());
+            while let Some(from) = next {
+                let step = self.run(move |it| expire_batch(it, table, suffix, &from, now - period));
+                next = step.await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the assignment spans that ended before `time`. This reads all spans.
+    #[doc(hidden)]
+    pub async fn drop_spans_before(&self, time: Time) -> Result<(), StoreError> {
+        let mut page = self.page(Table::Spans, Vec::new()).await?;
+        while let Some((last, _)) = page.last() {
+            let from = [last.as_slice(), &[0]].concat();
+            page.retain(|(_, value)| {
+                let span = record::decode::<AssignmentSpan>(value);
+                span.is_ok_and(|span| span.until.is_some_and(|until| until < time))
+            });
+            let puts = page.into_iter().map(|(key, _)| (Table::Spans, key, None));
+            self.run(|it| it.write(puts.collect(), false)).await?;
+            page = self.page(Table::Spans, from).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Deletes consecutive expired entries, and returns the key at which to continue. Keys consist of
+/// an owner, a timestamp and a suffix, so an owner's first current entry skips the rest of its range.
+fn expire_batch(
+    tables: &dyn Tables,
+    table: Table,
+    suffix: usize,
+    from: &[u8],
+    before: Time,
+) -> Result<Option<Vec<u8>>, Cause> {
+    let (mut puts, mut next) = (Vec::new(), None);
+    tables.scan(table, (from, key::END), false, |key, _| {
+        let parts = key[..key.len().saturating_sub(suffix)].split_last_chunk::<8>();
+        let (owner, time) = parts.ok_or_else(|| Cause::new("a log entry has no timestamp"))?;
+        if key::time_of(time) >= Some(before) {
+            // The `default` project has no prefix, and comes last.
+            next = Some(key::prefix_end(owner)).filter(|it| !it.is_empty());
+        } else if puts.len() == BATCH_MAX {
+            next = Some(key.to_vec());
+        } else {
+            puts.push((table, key.to_vec(), None));
+            return Ok(Continue(()));
+        }
+        Ok(Break(()))
+    })?;
+    tables.write(puts, false)?;
+    Ok(next)
+}

@@ -1,0 +1,123 @@
+//! Loads or creates the secret key and the CA, which all coordinators of one store share.
+
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use vigilmon_runtime::volume;
+
+use crate::postgres::DatabaseUrl;
+use crate::secret::{self, SecretKey};
+use crate::tls::{Authority, CA_FILE, CA_KEY_FILE};
+
+pub const FILES: [&str; 3] = [secret::FILE, CA_FILE, CA_KEY_FILE];
+/// The gRPC server certificate in the data directory. Every start writes it, and a restore does not.
+const SERVER_FILE: &str = "server.pem";
+
+pub struct Keys {
+    pub secret: SecretKey,
+    pub authority: Authority,
+    /// The absolute path of the key directory.
+    pub directory: PathBuf,
+}
+
+impl Keys {
+    /// Loads the keys from a directory, creating those that are missing.
+    pub fn open(directory: &Path) -> anyhow::Result<Self> {
+        let unusable = |error| {
+            let cause = volume::explain_unwritable(directory, &error);
+            anyhow::anyhow!(
+                "cannot use the key directory {}: {cause}",
+                directory.display()
+            )
+        };
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(directory)
+            .map_err(unusable)?;
+        let directory = directory.canonicalize().map_err(unusable)?;
+        // Coordinators that share the directory may start together. Not every file system has
+        // locks.
+        let _lock = File::open(&directory).inspect(|directory| drop(directory.lock()));
+        let is_missing = |name: &&str| matches!(directory.join(name).try_exists(), Ok(false));
+        let missing: Vec<_> = FILES.into_iter().filter(is_missing).collect();
+        if !missing.is_empty()
+            && let Err(error) = volume::check_writable(&directory)
+        {
+            anyhow::bail!(
+                "cannot create {} in the key directory {}: {}. Alternatively, provide the keys, \
+                 which `vigilmon-coordinator init` creates",
+                missing.join(", "),
+                directory.display(),
+                volume::explain_unwritable(&directory, &error)
+            );
+        }
+        Ok(Self {
+            secret: SecretKey::open(&directory)?,
+            authority: Authority::open(&directory)?,
+            directory,
+        })
+    }
+
+    /// The keys in a data directory that already contains a store.
+    ///
+    /// A new CA locks out every agent, so it is created only if the directory shows no sign of an
+    /// earlier one, as after a restore without the CA files.
+    pub fn reopen(data: &Path) -> anyhow::Result<Self> {
+        let is_missing = |name| matches!(data.join(name).try_exists(), Ok(false));
+        if is_missing(CA_KEY_FILE) {
+            anyhow::ensure!(
+                is_missing(SERVER_FILE) && is_missing(CA_FILE),
+                "the CA key {} is missing, and a new CA would lock out every agent; restore \
+                 ca.pem and ca.key, or specify their directory with --keys. To create a new CA \
+                 anyway, delete {SERVER_FILE} and any ca.pem from the data directory, and then \
+                 give the new ca.pem to every agent and CLI client",
+                data.join(CA_KEY_FILE).display()
+            );
+            tracing::warn!(
+                ca_file = %data.join(CA_FILE).display(),
+                "creating a new CA; agents and CLI clients cannot connect until they have the new ca.pem"
+            );
+        }
+        Self::open(data)
+    }
+
+    /// Loads the keys without creating any. `None` if one is missing.
+    pub fn existing(directory: &Path) -> anyhow::Result<Option<Self>> {
+        // If the directory is unreadable, `open` reports the error.
+        let may_exist = |name| directory.join(name).try_exists().unwrap_or(true);
+        FILES
+            .into_iter()
+            .all(may_exist)
+            .then(|| Self::open(directory))
+            .transpose()
+    }
+
+    /// Like `existing`, but a missing key is an error.
+    pub fn required(directory: &Path) -> anyhow::Result<Self> {
+        Self::existing(directory)?.with_context(|| {
+            format!(
+                "secret.key, ca.pem or ca.key is missing from {}; specify their directory with \
+                 --keys",
+                directory.display()
+            )
+        })
+    }
+
+    /// Identifies the keys without revealing them.
+    pub fn fingerprint(&self) -> Vec<u8> {
+        self.secret
+            .derive(&[b"keys ", &*self.authority.public_parts()].concat())
+    }
+}
+
+/// The error for a directory whose keys are missing or do not match the database.
+pub fn wrong_keys_error(database: &DatabaseUrl, directory: &Path) -> anyhow::Error {
+    anyhow::anyhow!(
+        "{} does not contain the keys for {database}; copy secret.key, ca.pem and ca.key there \
+         from another coordinator of that database, or specify their directory with --keys",
+        directory.display()
+    )
+}

@@ -1,0 +1,472 @@
+//! Opens both stores of a data directory and detects corruption.
+//!
+//! A storage engine may silently drop the end of a corrupt file, so each store records the other's
+//! position. A store that is behind the recorded position has lost acknowledged writes, and startup
+//! fails. The same happens to a directory that was copied while in use. `recover` accepts the loss.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use vigilmon_common::id::Epoch;
+use vigilmon_common::plural::counted;
+
+use super::data_dir::{DataDir, DataDirError};
+use super::disk_history::{DiskHistory, Witness};
+use super::error::Cause;
+use super::fjall_tables::FjallTables;
+use super::owner::{Failure, catch_panic};
+use super::record::Seal;
+use super::record::state::{rejoined, restored};
+use super::{DiskState, Entry, HistoryStore, State, StateStore, StoreError, Stores};
+use super::{keyspace_repair, sled_state};
+
+/// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
+/// break exhaustive matches.
+const INCOMPLETE: &str = "incomplete: ";
+/// The directory in which [`recover`] keeps the original files of what it changes.
+const ORIGINALS: &str = "before-recovery";
+
+/// Why the stores cannot be opened. The message includes the path and the fix.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The data directory is unusable.
+    #[error(transparent)]
+    Folder(#[from] DataDirError),
+    /// The disk is full or read-only, or permission was denied.
+    #[error("the {store} store in {} cannot be opened: {cause}; free up space or repair the disk, or \
+         make this user the owner of the files", .folder.display())]
+    Disk {
+        /// `state` or `history`.
+        store: &'static str,
+        /// The store's directory.
+        folder: PathBuf,
+        /// The operating system's error message.
+        cause: String,
+    },
+    /// A store is corrupt or incomplete.
+    #[error("the {store} store in {} is {}", .folder.display(), explain(.store, .cause, .data, .backup.as_deref()))]
+    Damaged {
+        /// `state` or `history`.
+        store: &'static str,
+        /// The store's directory.
+        folder: PathBuf,
+        /// The data directory.
+        data: PathBuf,
+        cause: String,
+        /// The newest backup that was found.
+        backup: Option<PathBuf>,
+    },
+    /// The state is intact, but the history that it refers to does not exist.
+    #[error("the history store {} is missing; put it back, or start the coordinator once with \
+         --allow-missing-history to keep the configuration and open incidents and continue with \
+         an empty history", .folder.display())]
+    HistoryMissing {
+        /// Where the history store is expected.
+        folder: PathBuf,
+    },
+    /// The state holds a record that this version cannot read.
+    #[error(
+        "{0}; run the version that wrote it or a newer one, with the secret.key that was in use \
+         at the time"
+    )]
+    Unreadable(StoreError),
+}
+
+fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> String {
+    let data = data.display();
+    let newest = match backup {
+        Some(backup) => format!("the newest backup is {}", backup.display()),
+        None => "no backup was found".to_owned(),
+    };
+    if cause.starts_with(INCOMPLETE) {
+        return format!(
+            "{cause}. This happens if the directory is copied while the coordinator runs. Start \
+             the coordinator once with --recover to continue with what both stores contain, \
+             including the history. Alternatively, restore a backup ({newest})"
+        );
+    }
+    let keep_state = match store {
+        "history" => {
+            ". The state store is readable. To keep it and discard only the history, move the \
+             history directory elsewhere and start the coordinator once with --allow-missing-history"
+        }
+        _ => "",
+    };
+    format!(
+        "corrupt: {cause}; {newest}. To recover, rename {data} and run `vigilmon-coordinator \
+         restore FILE --data {data} --keys DIR`, where DIR is the renamed directory. \
+         Alternatively, move the {store} directory elsewhere, replace it with an earlier copy, and \
+         start the coordinator once with --recover{keep_state}"
+    )
+}
+
+/// The open stores and the loaded state.
+pub struct Opened {
+    pub stores: Stores,
+    pub state: State,
+}
+
+/// Opens both stores of a data directory, or creates them with the epoch `fresh`. A corrupt state
+/// store is left unchanged, but the history store may already have run its crash recovery.
+///
+/// # Errors
+/// A store is corrupt or was written by another version, or the disk is full.
+pub async fn open(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<Opened, OpenError> {
+    let path = data.state();
+    let of_state = |cause: Cause| open_error(data, "state", &path, &cause);
+    let copy = path.with_extension("opening");
+    finish_replacing(&path).map_err(of_state)?;
+    if !path.exists() && copy.exists() {
+        fs::rename(&copy, &path).map_err(|e| of_state(e.into()))?;
+    }
+    if !path.exists() {
+        if data.history().exists() {
+            let reason = "it is missing, but the history store exists";
+            return Err(of_state(Cause::new(reason)));
+        }
+        let create = |dir: &Path| sled_state::create(dir, fresh);
+        create_atomically(&path, create).map_err(of_state)?;
+    }
+    // Opening repairs apparent torn writes. Keep a copy to restore if the store proves corrupt.
+    copy_files(&path, &copy)
+        .inspect_err(|_| drop(fs::remove_dir_all(&copy)))
+        .map_err(of_state)?;
+    // Replaying the history's journal takes as long as reading a large state.
+    let history = data.history();
+    let tables = tokio::task::spawn_blocking(move || open_existing_tables(&history));
+    let opened = open_split(data, seal).await;
+    let tables = tables.await.unwrap_or_else(|error| Err(Cause::new(error)));
+    let opened = match opened {
+        Ok((state_store, state)) => open_history(data, tables, state_store, state).await,
+        Err(error) => Err(error),
+    };
+    match &opened {
+        Err(OpenError::Damaged { store: "state", .. }) => restore_copy(&copy, &path),
+        _ => fs::remove_dir_all(&copy).map_err(Cause::from),
+    }
+    .map_err(of_state)?;
+    let opened = opened?;
+    data.record_format().map_err(|e| of_state(e.into()))?;
+    Ok(opened)
+}
+
+/// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as
+/// a restore would write it, with `fresh` as its epoch. An existing history is never discarded.
+///
+/// # Errors
+/// The same as [`open`], except for [`OpenError::HistoryMissing`].
+pub async fn open_allowing_missing_history(
+    data: &DataDir,
+    fresh: Epoch,
+    seal: Arc<dyn Seal>,
+) -> Result<Opened, OpenError> {
+    match open(data, fresh, Arc::clone(&seal)).await {
+        Err(OpenError::HistoryMissing { .. }) => {}
+        opened => return opened,
+    }
+    let path = data.state();
+    let failed = |error: StoreError| open_error(data, "state", &path, &Cause::new(error));
+    let (store, state, _) = open_state(data, Arc::clone(&seal)).await?;
+    let entries = store.export().await.map_err(failed)?;
+    store.close().await.map_err(failed)?;
+    drop(store);
+    let writes = restored(entries, fresh, None, &state).into_iter();
+    let records = writes.filter_map(|(key, value)| Some((key, value?)));
+    replace(&path, records.collect()).map_err(|cause| open_error(data, "state", &path, &cause))?;
+    tracing::warn!(
+        directory = %data.history().display(),
+        "the history store is missing; starting with an empty history"
+    );
+    open(data, fresh, seal).await
+}
+
+/// Makes incomplete stores consistent with each other, keeping what each contains, and gives the
+/// state the epoch `fresh`. Stores that are intact or have another fault are left for [`open`].
+pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<(), OpenError> {
+    let of_state = |cause: Cause| open_error(data, "state", &data.state(), &cause);
+    let of_history = |cause: Cause| open_error(data, "history", &data.history(), &cause);
+    let state_failed = |error: StoreError| of_state(Cause::new(error));
+    let history_failed = |error: StoreError| of_history(Cause::new(error));
+    match open(data, fresh, Arc::clone(&seal)).await {
+        Ok(opened) => return opened.stores.close().await.map_err(state_failed),
+        Err(OpenError::Damaged { store, cause, .. }) if cause.starts_with(INCOMPLETE) => {
+            tracing::warn!(store, reason = cause, "recovering the data directory");
+        }
+        Err(_) => return Ok(()),
+    }
+    let originals = data.path().join(ORIGINALS).join(fresh.to_string());
+    copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
+    let history =
+        catch_panic(|| repair_history(&data.history(), &originals)).map_err(of_history)?;
+    let (store, state, _) = open_state(data, seal).await?;
+    let mut records = store.records().await.map_err(state_failed)?;
+    store.close().await.map_err(state_failed)?;
+    drop(store);
+    let witnessed = history.witnessed(state.epoch).map_err(of_history)?;
+    records.extend(rejoined(&state, fresh, witnessed, history.last()));
+    replace(&data.state(), records).map_err(of_state)?;
+    let skipped = history.skip_pings(last_applied_ping(&state)).await;
+    history.close().await.and(skipped).map_err(history_failed)
+}
+
+fn repair_history(path: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
+    let mut repaired = Vec::new();
+    let found = keyspace_repair::find(path)?;
+    for directory in found.iter().map(keyspace_repair::Broken::at_risk) {
+        let name = directory.strip_prefix(path).map_err(Cause::new)?;
+        copy_files(directory, &originals.join(name))?;
+    }
+    sync_files(originals)?;
+    for broken in found {
+        repaired.push((broken.repair()?, broken.directory));
+    }
+    let tables = FjallTables::open(path)?;
+    for (emptied, directory) in repaired {
+        let table = tables.name_at(&directory);
+        tracing::warn!(
+            table,
+            emptied,
+            "history table repaired; it may lack entries"
+        );
+    }
+    DiskHistory::with_tables(
+        Arc::new(tables),
+        None,
+        Failure::in_directory("history", path),
+    )
+}
+
+/// Opens the state store, first rewriting it if any value exceeds the current size limit. The state
+/// is small, and is loaded in full at startup anyway.
+async fn open_split(data: &DataDir, seal: Arc<dyn Seal>) -> Result<(DiskState, State), OpenError> {
+    let (store, state, has_large_values) = open_state(data, Arc::clone(&seal)).await?;
+    if !has_large_values {
+        return Ok((store, state));
+    }
+    let path = data.state();
+    let failed = |error: StoreError| open_error(data, "state", &path, &Cause::new(error));
+    let records = store.records().await.map_err(failed)?;
+    store.close().await.map_err(failed)?;
+    drop(store);
+    match replace(&path, records) {
+        Ok(()) => tracing::info!("state store rewritten with smaller records"),
+        // The store is unchanged, and splits new values regardless.
+        Err(error) => tracing::warn!(%error, "cannot rewrite the state store with smaller records"),
+    }
+    let (store, state, _) = open_state(data, seal).await?;
+    Ok((store, state))
+}
+
+async fn open_state(
+    data: &DataDir,
+    seal: Arc<dyn Seal>,
+) -> Result<(DiskState, State, bool), OpenError> {
+    let path = data.state();
+    let damaged = |cause: Cause| open_error(data, "state", &path, &cause);
+    let (store, has_large_values) =
+        catch_panic(|| sled_state::open(&path, seal)).map_err(damaged)?;
+    let loaded = store.load().await;
+    if loaded.is_err() {
+        // Report the load error, even if closing fails too.
+        let _ = store.close().await;
+    }
+    match loaded {
+        Ok(state) => Ok((store, state, has_large_values)),
+        Err(error @ StoreError::Unreadable { .. }) => Err(OpenError::Unreadable(error)),
+        Err(error) => Err(damaged(Cause::new(error))),
+    }
+}
+
+fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
+    let open = || catch_panic(|| FjallTables::open(dir));
+    dir.try_exists()?.then(open).transpose().map_err(|cause| {
+        let broken = keyspace_repair::find(dir).unwrap_or_default();
+        let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
+        match cause.is_disk_error || problems.is_empty() {
+            true => cause,
+            false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
+        }
+    })
+}
+
+/// The number of the last ping that the state reflects.
+fn last_applied_ping(state: &State) -> u64 {
+    let durables = state.heartbeat_durables.values();
+    durables.map(|it| it.seq).fold(state.pinged, u64::max)
+}
+
+async fn open_history(
+    data: &DataDir,
+    existing: Result<Option<FjallTables>, Cause>,
+    state_store: DiskState,
+    state: State,
+) -> Result<Opened, OpenError> {
+    let path = data.history();
+    let history_error = |cause: Cause| open_error(data, "history", &path, &cause);
+    let pinged = last_applied_ping(&state);
+    let tables = match existing.map_err(history_error)? {
+        Some(tables) => tables,
+        // A new or restored state refers to no history yet.
+        None if state.applied.0 == 0 && pinged == 0 => {
+            create_atomically(&path, DiskHistory::create).map_err(history_error)?;
+            catch_panic(|| FjallTables::open(&path)).map_err(history_error)?
+        }
+        None => {
+            let _ = state_store.close().await;
+            return Err(OpenError::HistoryMissing { folder: path });
+        }
+    };
+    let committed = state_store.committed();
+    let witness = Witness {
+        epoch: state.epoch,
+        written: committed.load(Ordering::Acquire),
+        committed,
+    };
+    let failure = Failure::in_directory("history", &path);
+    let history =
+        catch_panic(|| DiskHistory::with_tables(Arc::new(tables), Some(witness), failure));
+    let history = history.map_err(history_error)?;
+    let witnessed = history.witnessed(state.epoch).map_err(history_error)?;
+    let stores = Stores::new(Arc::new(state_store), Arc::new(history));
+    let history = &stores.history;
+    let positions = [
+        ("state", "commit", state.commit.0, witnessed.0),
+        ("history", "result group", history.last().0, state.applied.0),
+        ("history", "ping", history.last_ping(), pinged),
+    ];
+    let behind = positions
+        .into_iter()
+        .find(|(.., last, expected)| last < expected);
+    let lost = behind.map(|(store, unit, last, expected)| {
+        let missing = counted(expected - last, unit);
+        let cause = format!(
+            "{INCOMPLETE}it ends at {unit} {last}, expected {expected} ({missing} missing)"
+        );
+        open_error(data, store, &data.path().join(store), &Cause::new(cause))
+    });
+    match lost {
+        None => Ok(Opened { stores, state }),
+        Some(lost) => {
+            let _ = stores.close().await;
+            Err(lost)
+        }
+    }
+}
+
+fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
+    let (dir, text) = (dir.to_owned(), cause.to_string());
+    if cause.is_disk_error {
+        return OpenError::Disk {
+            store,
+            folder: dir,
+            cause: text,
+        };
+    }
+    OpenError::Damaged {
+        store,
+        folder: dir,
+        data: data.path().to_owned(),
+        cause: text,
+        backup: data.newest_backup(),
+    }
+}
+
+/// Creates a store in a temporary directory, and renames it when it is complete.
+pub(super) fn create_atomically(
+    dir: &Path,
+    create: impl FnOnce(&Path) -> Result<(), Cause>,
+) -> Result<(), Cause> {
+    let unfinished = dir.with_extension("new");
+    if unfinished.exists() {
+        fs::remove_dir_all(&unfinished)?;
+    }
+    catch_panic(|| create(&unfinished))?;
+    // Storage engines sync their logs, but not all their other files.
+    sync_files(&unfinished)?;
+    fs::rename(&unfinished, dir)?;
+    let parent = dir.parent().unwrap_or(dir);
+    File::open(parent)?.sync_all()?;
+    Ok(())
+}
+
+/// Syncs a directory recursively.
+fn sync_files(dir: &Path) -> Result<(), Cause> {
+    let mut dirs = vec![dir.to_owned()];
+    while let Some(dir) = dirs.pop() {
+        for entry in fs::read_dir(&dir)? {
+            let entry = entry?;
+            match entry.file_type()?.is_dir() {
+                true => dirs.push(entry.path()),
+                false => File::open(entry.path())?.sync_all()?,
+            }
+        }
+        File::open(&dir)?.sync_all()?;
+    }
+    Ok(())
+}
+
+/// The temporary paths of a replacement: the complete new store and the old store.
+fn replacement(path: &Path) -> [PathBuf; 2] {
+    ["whole", "former"].map(|name| path.with_extension(name))
+}
+
+/// Replaces a closed store with one that contains `records`. After a crash at any point,
+/// [`finish_replacing`] finds one of the two intact.
+fn replace(path: &Path, records: Vec<Entry>) -> Result<(), Cause> {
+    let [new_store, old_store] = replacement(path);
+    let writes = records.into_iter().map(|(key, value)| (key, Some(value)));
+    let writes = writes.collect();
+    create_atomically(&new_store, |dir| sled_state::create_with(dir, writes))?;
+    fs::rename(path, &old_store)?;
+    finish_replacing(path).inspect_err(|_| {
+        if !path.exists() {
+            // If this also fails, the next start uses the new store.
+            let _ = fs::rename(&old_store, path);
+        }
+    })
+}
+
+/// Completes a replacement. The new store takes effect once the old one has been moved away.
+fn finish_replacing(path: &Path) -> Result<(), Cause> {
+    let [new_store, old_store] = replacement(path);
+    if !path.exists() && new_store.exists() {
+        fs::rename(&new_store, path)?;
+        File::open(path.parent().unwrap_or(path))?.sync_all()?;
+    }
+    for leftover in [new_store, old_store] {
+        if path.exists() && leftover.exists() {
+            fs::remove_dir_all(leftover)?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies a directory recursively, replacing `to`.
+fn copy_files(from: &Path, to: &Path) -> Result<(), Cause> {
+    if to.exists() {
+        fs::remove_dir_all(to)?;
+    }
+    let mut dirs = vec![(from.to_owned(), to.to_owned())];
+    while let Some((from, to)) = dirs.pop() {
+        fs::create_dir_all(&to)?;
+        for entry in fs::read_dir(from)? {
+            let entry = entry?;
+            let target = to.join(entry.file_name());
+            if entry.file_type()?.is_dir() {
+                dirs.push((entry.path(), target));
+            } else {
+                fs::copy(entry.path(), target)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Replaces the store with the copy made before opening it.
+fn restore_copy(copy: &Path, path: &Path) -> Result<(), Cause> {
+    sync_files(copy)?;
+    fs::remove_dir_all(path)?;
+    Ok(fs::rename(copy, path)?)
+}

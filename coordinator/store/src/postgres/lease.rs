@@ -1,0 +1,89 @@
+//! Tracks whether the leader's lease is still valid, for all tasks and threads that depend on it.
+
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use vigilmon_common::cluster::{Hold, Moment};
+use vigilmon_common::id::Epoch;
+use vigilmon_runtime::clock::SharedClock;
+
+/// The lease of one leadership term.
+pub struct Lease {
+    pub term: i64,
+    /// The epoch that began when the database last lost commits, if it ever did.
+    pub(super) epoch: Option<Epoch>,
+    /// Whether this is the first term after the database lost commits.
+    pub follows_lost_commits: bool,
+    hold: Mutex<Hold>,
+    clock: SharedClock,
+    ended: CancellationToken,
+}
+
+pub(super) fn moment(clock: &SharedClock) -> Moment {
+    Moment {
+        wall: clock.now(),
+        monotonic: clock.monotonic(),
+    }
+}
+
+impl Lease {
+    #[doc(hidden)]
+    pub fn new(term: i64, epoch: Option<Epoch>, sent: Moment, clock: SharedClock) -> Self {
+        Self {
+            term,
+            epoch,
+            follows_lost_commits: false,
+            hold: Mutex::new(Hold::taken(sent)),
+            clock,
+            ended: CancellationToken::new(),
+        }
+    }
+
+    /// Whether the lease is valid. Reads the clocks, so it is correct even right after the process
+    /// resumes from suspension.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        self.remaining().is_some()
+    }
+
+    /// Runs a task only while the lease holds, if there is one. The lease is checked before each step,
+    /// because the process may have been suspended since the previous one.
+    #[doc(hidden)]
+    pub fn fence<F: Future>(lease: Option<Arc<Self>>, task: F) -> impl Future<Output = F::Output> {
+        let mut task = Box::pin(task);
+        poll_fn(move |context| match &lease {
+            Some(lease) if !lease.holds() => Poll::Pending,
+            _ => task.as_mut().poll(context),
+        })
+    }
+
+    /// Waits until the lease expires or ends.
+    pub async fn over(&self) {
+        while let Some(left) = self.remaining() {
+            self.ended
+                .run_until_cancelled(tokio::time::sleep(left))
+                .await;
+        }
+        self.end();
+    }
+
+    pub(super) fn end(&self) {
+        self.ended.cancel();
+    }
+
+    pub(super) fn renewed(&self, sent: Moment) {
+        self.hold().renewed(sent, moment(&self.clock));
+    }
+
+    fn remaining(&self) -> Option<Duration> {
+        let left = self.hold().left(moment(&self.clock));
+        left.filter(|_| !self.ended.is_cancelled())
+    }
+
+    fn hold(&self) -> MutexGuard<'_, Hold> {
+        self.hold.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,34 @@
+//! The conformance suite: every backend must return the same results, before and after reopening.
+
+mod history;
+mod mailings;
+mod marks;
+mod pings;
+mod state;
+mod summaries;
+
+/// Each test on each engine.
+macro_rules! on_every_engine {
+    ($($name:ident)*) => {
+        mod memory {
+            $(#[tokio::test]
+            async fn $name() {
+                super::$name(&mut crate::tests::bed::Bed::memory().await).await;
+            })*
+        }
+        mod with_postgres {
+            $(#[tokio::test]
+            async fn $name() {
+                super::$name(&mut crate::tests::bed::Bed::postgres().await).await;
+            })*
+        }
+        mod disk {
+            $(#[tokio::test]
+            async fn $name() {
+                super::$name(&mut crate::tests::bed::Bed::disk().await).await;
+            })*
+        }
+    };
+}
+
+use on_every_engine;

@@ -1,0 +1,38 @@
+//! Verifies that the format version is incremented whenever the stored messages change.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use vigilmon_common::identity;
+
+use crate::FORMAT;
+
+#[test]
+fn stored_messages_match_the_format_version() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
+    let files = fs::read_dir(root.join("vigilmon/store/v1")).unwrap();
+    let mut files: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+    let mut messages = BTreeMap::new();
+    while let Some(file) = files.pop() {
+        let text = fs::read_to_string(&file).unwrap();
+        let imports = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("import \"")?.strip_suffix("\";"));
+        files.extend(
+            imports
+                .filter(|name| name.starts_with("vigilmon"))
+                .map(|name| root.join(name)),
+        );
+        let code = text
+            .lines()
+            .flat_map(|line| line.split("//").next().unwrap().split_whitespace());
+        messages.insert(file, code.collect::<String>());
+    }
+    let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
+    assert_eq!(
+        (FORMAT, digest),
+        (14, 8_892_749_795_838_024_964),
+        "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
+    );
+}

@@ -1,0 +1,149 @@
+//! The history that is kept long term, in backups and under retention.
+
+use futures_util::TryStreamExt;
+use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::response_times::HOUR;
+use vigilmon_common::storage::retention::Retention;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{Mark, Marked};
+
+use super::bed::{Bed, open_folder};
+use super::samples::{self, DAY_START};
+use crate::history::month_of;
+use crate::tables::Table;
+use crate::{AuditEntry, Change, Entry, HistoryRecord, Plain, Stores, backup};
+
+async fn entries(stores: &Stores, table: Table) -> Vec<Entry> {
+    let history = stores.history.persistent().unwrap();
+    let mut all: Vec<Entry> = Vec::new();
+    loop {
+        let from = all.last().map(|(key, _)| [&key[..], &[0]].concat());
+        let page = history.page(table, from.unwrap_or_default()).await.unwrap();
+        if page.is_empty() {
+            return all;
+        }
+        all.extend(page);
+    }
+}
+
+/// Records of each type at `DAY_START` plus `n` seconds, for two projects and two channels.
+fn records(n: u64) -> Vec<HistoryRecord> {
+    let mut incident = samples::incident(n, 0);
+    incident.decided_at = samples::audit(n).at;
+    vec![
+        HistoryRecord::Audit(samples::audit(n)),
+        HistoryRecord::Audit(AuditEntry {
+            project: ProjectId::from_bytes([7; 16]),
+            ..samples::audit(n)
+        }),
+        HistoryRecord::Delivery(samples::delivery(n, 1)),
+        HistoryRecord::Delivery(samples::delivery(n, 2)),
+        HistoryRecord::Incident(Box::new(incident)),
+        HistoryRecord::Span(samples::span(n, 0, Some(n))),
+    ]
+}
+
+async fn back_up_and_restore(bed: Bed) {
+    let history = &bed.stores.history;
+    // These take several pages.
+    let large = (10..22).map(|n| {
+        HistoryRecord::Audit(AuditEntry {
+            detail: "x".repeat(200_000),
+            ..samples::audit(n)
+        })
+    });
+    history.record(large.collect()).await.unwrap();
+    let now = DAY_START + HOUR * 24;
+    let running = Mark {
+        what: Marked::Running,
+        from: DAY_START,
+        to: Some(DAY_START + HOUR),
+    };
+    history.mark(&[running]).await.unwrap();
+    let no = history.append(&[samples::up(1, 1, DAY_START)]).await;
+    history.seal(no.unwrap(), now).await.unwrap();
+    bed.summarise(now).await;
+    let pending = records(1).into_iter().map(Change::Record).collect();
+    bed.stores.state.commit(pending).await.unwrap();
+
+    let folder = tempfile::tempdir().unwrap();
+    let [file, into] = ["backup", "data"].map(|name| folder.path().join(name));
+    let pieces = backup::stream(bed.stores.clone(), now, now).await.unwrap();
+    std::fs::write(&file, pieces.try_concat().await.unwrap()).unwrap();
+    let read = backup::read(&file, &Plain).unwrap();
+    read.restore(&into, &[], Epoch::from_bytes([9; 16]))
+        .unwrap();
+    let (_data, opened) = open_folder(&into).await;
+    let restored = opened.unwrap().stores;
+    for (table, count) in [
+        (Table::Audit, 14),
+        (Table::Deliveries, 2),
+        (Table::Incidents, 1),
+        (Table::IncidentsOf, 1),
+        (Table::Month(month_of(DAY_START)), 1),
+    ] {
+        let found = entries(&restored, table).await;
+        assert_eq!(found.len(), count, "{table:?}");
+        assert!(found == entries(&bed.stores, table).await, "{table:?}");
+    }
+    let marks = restored.history.marks(Time::EPOCH + HOUR).await.unwrap();
+    assert!(marks.contains(&running));
+}
+
+async fn expire(bed: Bed) {
+    let history = &bed.stores.history;
+    let mut all: Vec<_> = [1, 2000, 2001].into_iter().flat_map(records).collect();
+    // More than one batch.
+    all.extend((2..1102).map(|n| HistoryRecord::Audit(samples::audit(n))));
+    all.push(HistoryRecord::Span(samples::span(5, 0, None)));
+    history.record(all).await.unwrap();
+    let (history, cutoff) = (history.persistent().unwrap(), samples::audit(2000).at);
+    let tables = [
+        Table::Audit,
+        Table::Deliveries,
+        Table::Incidents,
+        Table::IncidentsOf,
+    ];
+    for ([audit, deliveries, incidents], counts) in [
+        ([None; 3], [1106, 6, 3, 3]),
+        ([Some(HOUR), None, None], [4, 6, 3, 3]),
+        ([None, Some(HOUR), None], [4, 4, 3, 3]),
+        ([Some(HOUR); 3], [4, 4, 2, 2]),
+    ] {
+        let retention = Retention {
+            audit,
+            deliveries,
+            incidents,
+        };
+        history.expire(retention, cutoff + HOUR).await.unwrap();
+        for (table, count) in tables.into_iter().zip(counts) {
+            assert_eq!(entries(&bed.stores, table).await.len(), count, "{table:?}");
+        }
+    }
+    history.drop_spans_before(cutoff).await.unwrap();
+    assert_eq!(entries(&bed.stores, Table::Spans).await.len(), 3);
+}
+
+#[tokio::test]
+async fn retention_deletes_only_expired_records() {
+    expire(Bed::disk().await).await;
+}
+
+#[tokio::test]
+async fn a_backup_restores_the_long_term_history() {
+    back_up_and_restore(Bed::disk().await).await;
+}
+
+mod with_postgres {
+    use super::*;
+
+    #[tokio::test]
+    async fn retention_deletes_only_expired_records() {
+        expire(Bed::postgres().await).await;
+    }
+
+    #[tokio::test]
+    async fn a_backup_restores_the_long_term_history() {
+        back_up_and_restore(Bed::postgres().await).await;
+    }
+}

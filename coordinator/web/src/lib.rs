@@ -1,0 +1,11 @@
+//! The dashboard (`pages`), the public status pages (`status`) and the demo page. They reach the engine
+//! only through the API layer.
+//!
+//! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
+
+pub mod demo_page;
+pub mod forwarded_host;
+pub mod hosts;
+pub mod pages;
+pub mod response;
+pub mod status;

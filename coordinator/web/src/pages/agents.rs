@@ -1,0 +1,289 @@
+//! The project's agents by region, with problems first.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::State;
+use vigilmon_api::api;
+use vigilmon_api::api::{Admin, AgentView, Resources, Viewer};
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::name::Region;
+use vigilmon_common::plural::counted;
+use vigilmon_common::project::Project;
+use vigilmon_common::time::Time;
+use vigilmon_proto::{convert, v1};
+
+use self::condition::{AgentState, Problem, Quarantines};
+use self::revoke::{Confirmation, RegionUse};
+use super::format::HtmlTime;
+use super::{Frame, PageResult, Pages, RenderMode};
+
+pub(super) mod add;
+mod condition;
+mod handoff;
+pub(super) mod revoke;
+
+/// New join tokens that have not been displayed yet.
+pub(super) type JoinTokens = handoff::Handoff<add::Instructions>;
+
+/// The entry in the navigation.
+const HERE: &str = "agents";
+/// The most unused tokens that are listed.
+const UNUSED_TOKENS_MAX: usize = 50;
+
+#[derive(Template)]
+#[template(path = "pages/agents.html", blocks = ["main"])]
+struct AgentsPage {
+    frame: Frame,
+    /// The REST URL that creates an agent token in this project.
+    token_url: String,
+    example_region: String,
+    verdict: (&'static str, String),
+    regions: Vec<RegionCard>,
+    shared: Vec<SharedRegion>,
+    /// Valid tokens that no agent uses, newest first. Empty unless the user is an admin.
+    unused_tokens: Vec<AgentToken>,
+    unlisted_tokens: usize,
+}
+
+/// A region that the operator shares with this project. Its agents are hidden.
+struct SharedRegion {
+    id: Region,
+    name: String,
+    quarantine: Option<IncidentId>,
+}
+
+struct RegionCard {
+    id: String,
+    name: String,
+    summary: String,
+    /// The state by which regions are sorted.
+    worst: AgentState,
+    agents: Vec<AgentRow>,
+}
+
+struct AgentRow {
+    id: String,
+    name: String,
+    state: AgentState,
+    is_connected: bool,
+    since: HtmlTime,
+    monitors: String,
+    build: String,
+    load: String,
+    problems: Vec<Problem>,
+    /// `None` if the agent is already revoked.
+    revoke: Option<Confirmation>,
+}
+
+struct AgentToken {
+    id: String,
+    region: String,
+    /// Empty if any name can use the token.
+    agent_name: String,
+    label: String,
+    created: Option<HtmlTime>,
+    is_valid: bool,
+}
+
+impl AgentToken {
+    /// The project's agent tokens, newest first.
+    async fn list(ctx: &Admin) -> api::Result<Vec<Self>> {
+        let request = v1::ListAgentTokensRequest::default();
+        let tokens = api::fleet::list_agent_tokens(ctx, request).await?.tokens;
+        let now = ctx.now();
+        let of = |token: v1::AgentToken| Self {
+            is_valid: token.revoke_time.is_none()
+                && token.expire_time.is_none_or(|at| convert::time(&at) > now),
+            created: token
+                .create_time
+                .as_ref()
+                .map(convert::time)
+                .map(HtmlTime::ago),
+            id: token.id,
+            region: token.region,
+            agent_name: token.agent_name,
+            label: token.label,
+        };
+        Ok(tokens.into_iter().map(of).collect())
+    }
+}
+
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: RenderMode,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, HERE, "Agents");
+    let mut tokens = match Admin::try_from(&ctx) {
+        Ok(admin) => AgentToken::list(&admin).await?,
+        Err(_) => Vec::new(),
+    };
+    tokens.retain(|token| token.is_valid);
+    let (quarantines, now) = (condition::quarantines(&ctx), ctx.now());
+    let fleet = Fleet {
+        resources: ctx.resources(),
+        tokens: tokens.iter().map(|it| (it.id.as_str(), it)).collect(),
+        quarantines,
+        now,
+    };
+    let (regions, shared, used) = (fleet.cards(), fleet.shared(), fleet.used_tokens());
+    drop(fleet);
+
+    tokens.retain(|token| !used.contains(&token.id));
+    let unlisted_tokens = tokens.len().saturating_sub(UNUSED_TOKENS_MAX);
+    tokens.truncate(UNUSED_TOKENS_MAX);
+    let public_url = pages.public_url.as_str().trim_end_matches('/');
+    let project = &frame.project.name;
+    let page = AgentsPage {
+        token_url: format!("{public_url}/api/v1/agent-tokens?project={project}"),
+        example_region: example_region(&frame.project),
+        frame,
+        verdict: verdict(&regions, shared.len()),
+        regions,
+        shared,
+        unused_tokens: tokens,
+        unlisted_tokens,
+    };
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// A region ID that is probably free. Region IDs are unique across projects.
+fn example_region(project: &Project) -> String {
+    if project.id.is_default() {
+        return "eu-west".to_owned();
+    }
+    let id = format!("{}-office", project.name);
+    Region::parse(&id).map_or_else(|_| project.name.to_string(), |_| id)
+}
+
+fn verdict(regions: &[RegionCard], shared: usize) -> (&'static str, String) {
+    let agents = regions.iter().flat_map(|region| &region.agents);
+    let agents = agents.filter(|agent| agent.state != AgentState::Revoked);
+    let total = agents.clone().count();
+    let connected = agents.clone().filter(|agent| agent.is_connected).count();
+    let impaired = agents.filter(|it| it.state < AgentState::Connected).count();
+    let all = counted(total, "agent");
+    match total {
+        0 if shared > 0 => ("unknown", counted(shared, "shared region")),
+        0 => ("unknown", "No agents yet".to_owned()),
+        _ if connected < total => ("degraded", format!("{connected} of {all} connected")),
+        _ if impaired > 0 => (
+            "degraded",
+            format!("{all} connected, {impaired} with problems"),
+        ),
+        _ => ("up", format!("{all} connected")),
+    }
+}
+
+/// Everything that the list is built from.
+struct Fleet<'a> {
+    resources: Resources<'a>,
+    /// The valid tokens by ID.
+    tokens: BTreeMap<&'a str, &'a AgentToken>,
+    quarantines: Quarantines,
+    now: Time,
+}
+
+impl Fleet<'_> {
+    fn shared(&self) -> Vec<SharedRegion> {
+        let region = |id: Region| SharedRegion {
+            name: self.resources.display_name(&id),
+            quarantine: self.quarantines.get(&id).copied(),
+            id,
+        };
+        let ids = self.resources.shared_region_ids();
+        ids.into_iter().map(region).collect()
+    }
+
+    /// The IDs of the tokens of agents that are not revoked.
+    fn used_tokens(&self) -> HashSet<String> {
+        let records = self.resources.agents().values().map(|agent| &agent.record);
+        let active = records.filter(|record| record.revoked_at.is_none());
+        active.map(|record| record.token.to_string()).collect()
+    }
+
+    fn cards(&self) -> Vec<RegionCard> {
+        let mut monitors: BTreeMap<&Region, usize> = BTreeMap::new();
+        let active = self.resources.monitors().filter(|monitor| !monitor.paused);
+        for region in active.flat_map(|monitor| &monitor.spec.regions) {
+            *monitors.entry(region).or_default() += 1;
+        }
+        let card = |region| self.card(region, monitors.get(region).copied().unwrap_or_default());
+        let mut cards: Vec<RegionCard> = self.resources.regions().keys().map(card).collect();
+        cards.sort_by_key(|card| card.worst);
+        cards
+    }
+
+    fn card(&self, region: &Region, monitors: usize) -> RegionCard {
+        let agents = self.resources.agents().values();
+        let agents = agents.filter(|agent| agent.record.region == *region);
+        let active = agents.clone().filter(|it| it.record.revoked_at.is_none());
+        let usage = RegionUse {
+            agents: active.collect(),
+            monitors,
+        };
+        let mut rows: Vec<AgentRow> = agents.map(|agent| self.row(agent, &usage)).collect();
+        rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
+        let connected = rows.iter().filter(|row| row.is_connected).count();
+        RegionCard {
+            id: region.to_string(),
+            name: self.resources.display_name(region),
+            summary: match connected {
+                0 if rows.is_empty() && monitors == 0 => String::new(),
+                0 => "no agents connected, so this region cannot vote".to_owned(),
+                count => format!("{} connected", counted(count, "agent")),
+            },
+            worst: match rows.first() {
+                _ if connected == 0 && monitors > 0 => AgentState::Disconnected,
+                Some(row) => row.state,
+                None => AgentState::Revoked,
+            },
+            agents: rows,
+        }
+    }
+
+    fn row(&self, agent: &AgentView, region: &RegionUse) -> AgentRow {
+        let record = &agent.record;
+        let problems = condition::problems(agent, &self.resources, &self.quarantines, self.now);
+        let token = self.tokens.get(record.token.to_string().as_str()).copied();
+        let is_active = record.revoked_at.is_none();
+        AgentRow {
+            id: record.id.to_string(),
+            name: record.name.to_string(),
+            state: problems
+                .first()
+                .map_or(AgentState::Connected, |it| it.state),
+            is_connected: agent.session.is_some(),
+            since: record
+                .revoked_at
+                .map_or(HtmlTime::ongoing(agent.since), HtmlTime::ago),
+            monitors: counted(agent.monitors, "monitor"),
+            build: record.build.clone(),
+            load: load(agent).unwrap_or_default(),
+            problems,
+            revoke: is_active.then(|| Confirmation::of(agent, region, token)),
+        }
+    }
+}
+
+/// Leaves out short delays and results in transit, which every healthy agent has.
+fn load(agent: &AgentView) -> Option<String> {
+    const DELAY_MIN: Duration = Duration::from_secs(1);
+    const BACKLOG_MIN: u64 = 1000;
+    let health = agent.health.as_ref().filter(|_| agent.session.is_some())?;
+    let mut load = if health.lateness_max < DELAY_MIN {
+        "Checks start on time".to_owned()
+    } else {
+        let delay = vigilmon_common::duration::rounded(health.lateness_max);
+        format!("Checks start up to {delay} late")
+    };
+    if health.skipped > 0 {
+        load += &format!(", {} skipped", health.skipped);
+    }
+    if health.unacked >= BACKLOG_MIN {
+        load += &format!(", {} not yet stored", counted(health.unacked, "result"));
+    }
+    Some(load)
+}

@@ -1,0 +1,289 @@
+//! The heartbeat page: status, recent pings and, for editors, the ping URL.
+//!
+//! The ping URL is a secret and is never shown to viewers.
+
+use askama::Template;
+use axum::extract::{Path, Query, State};
+use bytes::Bytes;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{Editor, Object, Viewer};
+use vigilmon_api::secret::OpenError;
+use vigilmon_common::annotations::Annotations;
+use vigilmon_common::duration;
+use vigilmon_common::heartbeat::{
+    BODIES_KEPT, Heartbeat, HeartbeatStatus, OpenRun, PINGS_KEPT, Ping, RUNS_MAX, View, marks,
+    snippets,
+};
+use vigilmon_common::time::Time;
+
+use self::pings::PingRow;
+use super::dependencies::Dependencies;
+use super::format::{HtmlTime, format_run_time};
+use super::heartbeats::StatusReason;
+use super::incidents::IncidentRow;
+use super::phases::Bars;
+use super::silences::Silences;
+use super::uptime::{self, Figure};
+use super::{Frame, PageResult, Pages, RenderMode, schedule};
+
+pub(super) mod actions;
+pub(super) mod form;
+mod given;
+pub(super) mod pings;
+
+/// The number of pings listed by default.
+const PINGS_SHOWN: usize = 20;
+const INCIDENTS_SHOWN: usize = 10;
+
+#[derive(Deserialize)]
+pub(super) struct PageQuery {
+    /// `all` lists every retained ping.
+    #[serde(default)]
+    pings: String,
+}
+
+/// The ping URL and usage examples.
+struct Secret {
+    url: String,
+    snippets: Vec<snippets::Snippet>,
+}
+
+/// A time in relative and absolute form.
+struct Moment {
+    away: HtmlTime,
+    exact: HtmlTime,
+}
+
+struct Run {
+    rid: String,
+    started: HtmlTime,
+    overrun: bool,
+}
+
+#[derive(Template)]
+#[template(path = "pages/heartbeat.html", blocks = ["main"])]
+struct HeartbeatPage {
+    frame: Frame,
+    silences: Silences,
+    id: String,
+    name: String,
+    status: &'static str,
+    since: HtmlTime,
+    duration: HtmlTime,
+    why: Option<StatusReason>,
+    /// The open incident.
+    incident: Option<String>,
+    schedule: String,
+    expression: Option<String>,
+    grace: String,
+    due: Option<Moment>,
+    /// When a missing ping opens an incident, if that is later than the due time.
+    deadline: Option<Moment>,
+    last_ping: Option<(String, Moment)>,
+    last_success: Option<HtmlTime>,
+    last_run: Option<String>,
+    max_run: Option<String>,
+    post_only: bool,
+    severity: &'static str,
+    labels: Vec<String>,
+    annotations: Annotations,
+    dependencies: Dependencies,
+    uptime: Vec<Figure>,
+    runs: Vec<Run>,
+    /// Runs in progress that are not listed.
+    more_runs: usize,
+    never_finished: u64,
+    /// The ping URL, or the error from decrypting it. `None` for viewers.
+    secret: Option<Result<Secret, OpenError>>,
+    /// When the previous ping URL expires.
+    former_until: Option<HtmlTime>,
+    /// The number of pings ever received.
+    total: u64,
+    drawn: Bars,
+    pings: Vec<PingRow>,
+    /// The number of retained pings.
+    kept: usize,
+    incidents: Vec<IncidentRow>,
+}
+
+impl HeartbeatPage {
+    fn is_paused(&self) -> bool {
+        self.status == HeartbeatStatus::Paused.as_str()
+    }
+}
+
+/// The page of a heartbeat, by id or name.
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: RenderMode,
+    Path(reference): Path<String>,
+    Query(query): Query<PageQuery>,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "heartbeats", "Heartbeat");
+    let heartbeat = ctx.heartbeat(&reference)?;
+    let listed = match query.pings.as_str() {
+        "all" => PINGS_KEPT,
+        _ => PINGS_SHOWN,
+    };
+    let now = ctx.now();
+    let secret = Editor::try_from(&ctx).ok().map(|editor| {
+        let url = api::ping::current_url(&editor, &heartbeat);
+        url.map(|url| Secret::of(url, &heartbeat))
+    });
+    let data = PageData::of(&ctx, &heartbeat, listed).await?;
+    let page = HeartbeatPage {
+        silences: Silences::active(&ctx, Some((&*heartbeat).into())),
+        dependencies: Dependencies::of(&ctx, heartbeat.id),
+        ..build_page(frame, &heartbeat, secret, data, now)
+    };
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+}
+
+struct PageData {
+    view: View,
+    pings: Vec<Ping>,
+    /// The bodies of the listed pings, in the same order.
+    bodies: Vec<Option<Bytes>>,
+    incidents: Vec<IncidentRow>,
+    uptime: Vec<Figure>,
+}
+
+impl PageData {
+    async fn of(ctx: &Viewer, heartbeat: &Heartbeat, listed: usize) -> api::Result<Self> {
+        let id = heartbeat.id;
+        let mut views = ctx.heartbeat_views(Some(vec![id])).await?;
+        let view = views
+            .remove(&id)
+            .ok_or_else(|| api::not_found(Object::Heartbeat, &id.to_string()))?;
+        let pings = ctx.pings(id, PINGS_KEPT).await?;
+        let mut bodies = Vec::new();
+        let mut requested = 0;
+        for ping in pings.iter().take(listed) {
+            // Older bodies are no longer stored.
+            let has_body = ping.body_kept > 0 && requested < BODIES_KEPT;
+            requested += usize::from(has_body);
+            bodies.push(match has_body {
+                true => ctx.ping_body(id, ping.n).await?,
+                false => None,
+            });
+        }
+        let incidents = ctx
+            .incidents_behind(Some(id), None, false, INCIDENTS_SHOWN)
+            .await?;
+        // This takes the directory's lock too.
+        let uptime = uptime::figures(ctx.uptime_lately(&[id]).get(&id));
+        let directory = ctx.resources();
+        let incidents = incidents
+            .iter()
+            .map(|one| IncidentRow::of(one, &directory))
+            .collect();
+        Ok(Self {
+            view,
+            pings,
+            bodies,
+            incidents,
+            uptime,
+        })
+    }
+}
+
+fn build_page(
+    frame: Frame,
+    heartbeat: &Heartbeat,
+    secret: Option<Result<Secret, OpenError>>,
+    data: PageData,
+    now: Time,
+) -> HeartbeatPage {
+    let spec = &heartbeat.spec;
+    let former = heartbeat.tokens.iter().filter(|token| token.is_good(now));
+    let former_until = former.filter_map(|token| token.until).max();
+    let view = &data.view;
+    let is_running =
+        view.status == HeartbeatStatus::Up && !view.runs.is_empty() && view.unobserved.is_none();
+    let marks = marks(&data.pings, &view.given_up);
+    let rows = data.pings.iter().zip(&marks).zip(&data.bodies);
+    let rows = rows.map(|((ping, mark), body)| PingRow::of(ping, mark, body.as_ref()));
+    let labels = spec.labels.iter().map(|(k, v)| format!("{k}={v}"));
+    HeartbeatPage {
+        frame,
+        silences: Silences::default(),
+        id: heartbeat.id.to_string(),
+        name: spec.name.to_string(),
+        status: view.status.as_str(),
+        since: HtmlTime::at(view.since),
+        duration: HtmlTime::ongoing(view.since),
+        // Runs in progress are shown separately.
+        why: StatusReason::of(view).filter(|_| !is_running),
+        incident: view.incident.map(|id| id.to_string()),
+        schedule: schedule::describe(&spec.schedule),
+        expression: schedule::expression(&spec.schedule).map(str::to_owned),
+        grace: schedule::grace(spec.grace),
+        due: view.due.map(Moment::until),
+        deadline: view
+            .deadline
+            .filter(|at| view.due != Some(*at))
+            .map(Moment::until),
+        last_ping: view
+            .last_ping
+            .map(|ping| (ping.signal.to_string(), Moment::ago(ping.at))),
+        last_success: view.last_success.map(HtmlTime::ago),
+        last_run: view.last_run.map(format_run_time),
+        max_run: spec.max_run.map(duration::format),
+        post_only: spec.post_only,
+        severity: spec.severity.as_str(),
+        labels: labels.collect(),
+        annotations: spec.annotations.clone(),
+        dependencies: Dependencies::default(),
+        uptime: data.uptime,
+        runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
+        more_runs: view.runs.len().saturating_sub(RUNS_MAX),
+        never_finished: view.never_finished,
+        secret,
+        former_until: former_until.map(HtmlTime::at),
+        total: view.pings,
+        drawn: pings::bar_chart(&data.pings, &marks, &view.runs),
+        kept: data.pings.len(),
+        pings: rows.collect(),
+        incidents: data.incidents,
+    }
+}
+
+impl Moment {
+    const fn until(at: Time) -> Self {
+        Self {
+            away: HtmlTime::until(at),
+            exact: HtmlTime::at(at),
+        }
+    }
+
+    const fn ago(at: Time) -> Self {
+        Self {
+            away: HtmlTime::ago(at),
+            ..Self::until(at)
+        }
+    }
+}
+
+impl Run {
+    fn of(run: &OpenRun) -> Self {
+        Self {
+            rid: run.rid.as_deref().unwrap_or_default().to_owned(),
+            started: HtmlTime::ago(run.started),
+            overrun: run.overrun,
+        }
+    }
+}
+
+impl Secret {
+    fn of(url: String, heartbeat: &Heartbeat) -> Self {
+        Self {
+            snippets: snippets::all(&url, &heartbeat.spec),
+            url,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

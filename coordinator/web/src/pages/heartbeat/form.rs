@@ -1,0 +1,215 @@
+//! The form for creating and editing a heartbeat.
+
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use vigilmon_api::api;
+use vigilmon_api::api::heartbeat::{create, update, validate_create, validate_update};
+use vigilmon_api::api::{Editor, Viewer};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
+use vigilmon_proto::keys::HEARTBEAT;
+use vigilmon_proto::v1;
+
+use super::given::{read, select_schedule};
+use crate::pages::fields::{
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
+    look,
+};
+use crate::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::heartbeats::path;
+use crate::pages::monitor::form::{HEARTBEAT_PATH, kinds};
+use crate::pages::{PageResult, Pages, RenderMode, see_other};
+
+const RENAME_HINT: &str =
+    "Renaming changes the slug URL. Jobs that ping the old slug receive a 404 response.";
+const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
+
+#[rustfmt::skip] // One or two lines per field.
+const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [FieldLayout; 8] {
+    [
+        look("name", "Name").like("nightly-backup").hint(name_hint),
+        look("kind", "Schedule").hint(schedule_hint)
+            .cases(&[("period", "Fixed interval"), ("cron", "Cron schedule")]),
+        look("every", "Interval").only_for("period").like("25h").suggest(&["1m", "5m", "1h", "25h", "8d"])
+            .hint("Maximum time between pings, such as 5m, 1h30m or 7d. For a daily job, 25h allows a one-hour margin."),
+        look("cron", "Cron expression").only_for("cron").like("0 2 * * *").short()
+            .hint("Minute, hour, day of month, month, day of week."),
+        look("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
+        look("grace", "Grace period").like("none (10m for cron)")
+            .hint("How late a ping can be before an incident opens."),
+        look("severity", "Severity").hint(""),
+        NOTIFY,
+    ]
+}
+
+#[rustfmt::skip] // One or two lines per field.
+const ADVANCED: Group = Group {
+    title: "Advanced",
+    fields: &[
+        look("max_run", "Maximum run time").like("no limit")
+            .hint("An incident opens if a run takes longer. The job must send a start ping."),
+        look("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
+        look("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
+        look("labels", "Labels").like("team=data")
+            .hint("One key=value pair per line. Used for routing and filtering."),
+    ],
+};
+
+/// The layouts differ only in their hints.
+macro_rules! layout {
+    ($name_hint:expr, $schedule_hint:expr) => {
+        Layout {
+            groups: &[
+                Group {
+                    title: "",
+                    fields: &main_fields($name_hint, $schedule_hint),
+                },
+                DEPENDENCIES,
+                ANNOTATIONS,
+                ADVANCED,
+            ],
+        }
+    };
+}
+
+static NEW: Layout = layout!("", "");
+static EDIT: Layout = layout!("", SCHEDULE_HINT);
+static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
+
+/// The empty form.
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
+    form_request(&pages, &ctx, render_mode, None).initial_response()
+}
+
+/// Creates a heartbeat and redirects to its page, which shows the ping URL.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
+}
+
+/// The form, filled with the stored settings.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    let stored = load(&ctx, &reference)?;
+    let asking = form_request(&pages, &ctx, render_mode, Some(stored));
+    let mut values = FormValues::default();
+    if let FormMode::Edited(stored) = &asking.mode {
+        values = asking.filled(stored);
+        select_schedule(&asking.form, &stored.message, &mut values);
+    }
+    Ok(asking.respond(&values, &Problems::none()))
+}
+
+/// Updates a heartbeat, unless someone else changed it in the meantime.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
+}
+
+fn form_request<'a>(
+    pages: &'a Pages,
+    ctx: &'a Editor,
+    render_mode: RenderMode,
+    edited: Option<Stored<v1::HeartbeatSpec>>,
+) -> FormRequest<'a, v1::HeartbeatSpec> {
+    FormRequest {
+        pages,
+        ctx,
+        render_mode,
+        here: "heartbeats",
+        list: Link::to("/heartbeats", "Heartbeats"),
+        can_try: false,
+        load,
+        form: Form {
+            table: &HEARTBEAT,
+            kind: "",
+            layout: match &edited {
+                Some(_) if ctx.resources().has_ping_key() => &EDIT_WITH_SLUG,
+                Some(_) => &EDIT,
+                None => &NEW,
+            },
+        },
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
+                heading: "New heartbeat",
+                form: HEARTBEAT_PATH.to_owned(),
+                kinds: kinds(HEARTBEAT_PATH),
+                like: None,
+            },
+        },
+    }
+}
+
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::HeartbeatSpec>> {
+    let heartbeat = ctx.heartbeat(reference)?;
+    // Channels by ID.
+    let wire = heartbeat_to_wire(&heartbeat, "", None, &|_| None);
+    let message = v1::HeartbeatSpec {
+        depends_on: ctx.resources().names_of(&heartbeat.spec.depends_on),
+        ..wire.spec.unwrap_or_default()
+    };
+    Ok(Stored {
+        id: wire.id,
+        name: wire.name,
+        message,
+        version: heartbeat.version,
+        page: path(heartbeat.id),
+        form: format!("{}/edit", path(heartbeat.id)),
+    })
+}
+
+async fn handle_form(
+    form_request: FormRequest<'_, v1::HeartbeatSpec>,
+    values: FormValues,
+) -> PageResult {
+    let stored = match &form_request.mode {
+        FormMode::Edited(stored) => Some(&stored.message),
+        FormMode::New { .. } => None,
+    };
+    let mut problems = Problems::none();
+    let spec = read(&form_request.form, values.clone(), stored, &mut problems);
+    let heartbeat = Some(v1::Heartbeat {
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
+        spec: Some(spec.clone().with_explicit_annotations()),
+        ..Default::default()
+    });
+    let saved = if let Some(r#ref) = form_request.edited_id() {
+        let request = request!(UpdateHeartbeatRequest { r#ref, heartbeat });
+        submit(form_request.ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateHeartbeatRequest { heartbeat });
+        submit(form_request.ctx, problems, request, validate_create, create).await
+    };
+    match saved {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => form_request.refused(values, &spec, error),
+    }
+}
+
+#[cfg(test)]
+mod tests;

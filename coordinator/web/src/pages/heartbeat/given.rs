@@ -1,0 +1,57 @@
+//! Converts between a heartbeat and its form, which has fields for both kinds of schedule.
+
+use std::time::Duration;
+
+use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert;
+use vigilmon_proto::v1::HeartbeatSpec;
+use vigilmon_proto::v1::heartbeat_spec::Schedule;
+
+use crate::pages::fields::{Form, FormValues};
+
+/// Replaces a missing or invalid interval, so that the other fields can still be validated.
+const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Selects the stored kind of schedule. A cron schedule shows its time zone and grace period even
+/// if they are the defaults.
+pub(super) fn select_schedule(
+    form: &Form<HeartbeatSpec>,
+    stored: &HeartbeatSpec,
+    values: &mut FormValues,
+) {
+    if matches!(stored.schedule, Some(Schedule::Cron(_))) {
+        values.set("kind", "cron");
+        for key in ["tz", "grace"]
+            .into_iter()
+            .filter_map(|name| form.table.key(name))
+        {
+            values.set(key.name, key.texts(stored).concat());
+        }
+    }
+}
+
+/// Reads the form, ignoring the fields of the kind of schedule that is not selected.
+pub(super) fn read(
+    form: &Form<HeartbeatSpec>,
+    mut values: FormValues,
+    stored: Option<&HeartbeatSpec>,
+    problems: &mut Problems,
+) -> HeartbeatSpec {
+    if values.one("kind") == "cron" {
+        values.take("every");
+        if values.one("tz").trim().is_empty() {
+            values.set("tz", TIME_ZONE_DEFAULT);
+        }
+    } else {
+        values.take("cron");
+        values.take("tz");
+        if values.one("every").trim().is_empty() {
+            problems.add("every", "an interval is required", "use 5m, 25h or 7d");
+        }
+    }
+    let mut spec = form.read(&values, stored, problems);
+    let placeholder = Schedule::Every(convert::duration(PLACEHOLDER_INTERVAL));
+    spec.schedule.get_or_insert(placeholder);
+    spec
+}

@@ -1,0 +1,249 @@
+//! The chart and list of a heartbeat's recent pings, and their request bodies.
+
+use std::time::Duration;
+
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::IntoResponse;
+use bytes::Bytes;
+use vigilmon_api::api::Viewer;
+use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal};
+use vigilmon_common::plural::counted;
+
+use super::super::format::{HtmlTime, format_run_time};
+use super::super::heartbeats::path;
+use super::super::phases::{BarValue, Bars, share, utc};
+use super::super::{PageResult, Pages, error_page};
+
+/// How many characters from the end of a body the page shows. A link leads to the whole body.
+const EXCERPT_CHARS: usize = 2000;
+/// How many bytes of a binary body are shown in hexadecimal.
+const HEX_BYTES: usize = 64;
+/// The relative bar height of a ping that ends no run.
+const DEFAULT_BAR_HEIGHT: f64 = 0.55;
+
+/// A ping in the list.
+pub(super) struct PingRow {
+    pub(super) number: u64,
+    pub(super) class: &'static str,
+    pub(super) word: String,
+    pub(super) at: HtmlTime,
+    /// The duration of the run that this ping ended.
+    pub(super) run: Option<String>,
+    pub(super) never_finished: bool,
+    /// The number of aggregated pings, if more than one.
+    pub(super) count: Option<u32>,
+    pub(super) rid: String,
+    pub(super) by: String,
+    pub(super) agent: String,
+    /// The body size. Empty if there was no body.
+    pub(super) size: String,
+    pub(super) body: Option<BodyExcerpt>,
+}
+
+#[derive(Debug, Eq, PartialEq)]
+pub(super) struct BodyExcerpt {
+    pub(super) text: String,
+    /// Whether the body is truncated.
+    pub(super) more: bool,
+}
+
+impl PingRow {
+    pub(super) fn of(ping: &Ping, mark: &Mark, body: Option<&Bytes>) -> Self {
+        let from = ping.from.map(|from| format!(" from {from}"));
+        Self {
+            number: ping.n,
+            class: class(ping.signal, mark),
+            word: ping.signal.to_string(),
+            at: HtmlTime::at(ping.at),
+            run: mark.run.map(format_run_time),
+            never_finished: mark.never_finished,
+            count: (ping.count > 1).then_some(ping.count),
+            rid: ping.rid.as_deref().unwrap_or_default().to_owned(),
+            by: format!("{}{}", ping.method.as_str(), from.unwrap_or_default()),
+            agent: ping.agent.to_string(),
+            size: size(ping, body),
+            body: body.map(|body| body_excerpt(body)),
+        }
+    }
+}
+
+fn class(signal: Signal, mark: &Mark) -> &'static str {
+    match signal {
+        _ if mark.never_finished => "late",
+        Signal::Success | Signal::Exit(0) => "up",
+        Signal::Fail | Signal::Exit(_) => "down",
+        Signal::Start => "begun",
+        Signal::Log => "none",
+    }
+}
+
+/// Describes the received and stored sizes of a ping's body.
+fn size(ping: &Ping, body: Option<&Bytes>) -> String {
+    let bytes = |count: u64| counted(count, "byte");
+    match (ping.body_size, body) {
+        (0, _) => String::new(),
+        (size, None) => format!("{}, no longer stored", bytes(size)),
+        (size, Some(body)) => {
+            let kept = u64::try_from(body.len()).unwrap_or(u64::MAX);
+            let kind = if is_text(body) { "" } else { "binary, " };
+            match kept < size {
+                true => format!("{kind}{}, {kept} stored", bytes(size)),
+                false => format!("{kind}{}", bytes(size)),
+            }
+        }
+    }
+}
+
+/// Decodes a body that may be truncated in the middle of a character. `None` if it is binary.
+fn text(body: &[u8]) -> Option<&str> {
+    let text = match std::str::from_utf8(body) {
+        Ok(text) => text,
+        Err(error) if error.error_len().is_none() => {
+            std::str::from_utf8(&body[..error.valid_up_to()]).ok()?
+        }
+        Err(_) => return None,
+    };
+    (!text.contains('\0')).then_some(text)
+}
+
+fn is_text(body: &[u8]) -> bool {
+    text(body).is_some()
+}
+
+/// The end of a text with its control characters made visible, or the first bytes in hexadecimal.
+fn body_excerpt(body: &[u8]) -> BodyExcerpt {
+    let Some(text) = text(body) else {
+        let bytes = body
+            .iter()
+            .take(HEX_BYTES)
+            .map(|byte| format!("{byte:02x}"));
+        return BodyExcerpt {
+            text: bytes.collect::<Vec<_>>().join(" "),
+            more: body.len() > HEX_BYTES,
+        };
+    };
+    let text = text.trim_end().replace("\r\n", "\n");
+    let more = text.chars().count() > EXCERPT_CHARS;
+    let skipped = text
+        .chars()
+        .count()
+        .saturating_sub(EXCERPT_CHARS - usize::from(more));
+    let end = text.chars().skip(skipped).map(visible);
+    BodyExcerpt {
+        text: more.then_some('…').into_iter().chain(end).collect(),
+        more,
+    }
+}
+
+/// Replaces control characters, such as those in terminal color codes, with visible symbols.
+fn visible(c: char) -> char {
+    match c {
+        '\n' | '\t' => c,
+        '\u{7f}' => '\u{2421}',
+        c if c < ' ' => char::from_u32(0x2400 + u32::from(c)).unwrap_or(c),
+        c if c.is_control() => char::REPLACEMENT_CHARACTER,
+        c => c,
+    }
+}
+
+/// Draws the pings as bars whose height is the run time. A start ping gets a bar only if its run is
+/// open or never finished. Otherwise the closing ping represents the run.
+pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bars {
+    let longest = marks.iter().filter_map(|mark| mark.run).max();
+    let longest = longest.unwrap_or(Duration::ZERO);
+    let is_open = |ping: &Ping| open.iter().any(|run| run.n == ping.n);
+    let both = pings.iter().zip(marks);
+    let own = both.filter(|(ping, mark)| {
+        ping.signal != Signal::Start || ping.shared || mark.never_finished || is_open(ping)
+    });
+    let all = own.map(|(ping, mark)| {
+        let took = mark
+            .run
+            .map(|run| format!(", run time {}", format_run_time(run)));
+        let ended = if mark.never_finished {
+            ", never finished"
+        } else {
+            ""
+        };
+        let took = took.unwrap_or_default();
+        BarValue {
+            class: class(ping.signal, mark),
+            height: match mark.run {
+                _ if ping.signal.is_failure() || mark.never_finished => 1.0,
+                _ if ping.signal == Signal::Log => 0.0,
+                Some(run) => share(run, longest),
+                None => DEFAULT_BAR_HEIGHT,
+            },
+            title: format!("{}: {}{took}{ended}", utc(ping.at), ping.signal),
+        }
+    });
+    let failed = pings.iter().filter(|ping| ping.signal.is_failure()).count();
+    let label = format!(
+        "Recent pings and run times: {}, {}",
+        counted(pings.len(), "ping"),
+        counted(failed, "failure")
+    );
+    Bars::drawn(all, label)
+}
+
+/// Serves the stored body unchanged: text inline, binary data as a download.
+pub(crate) async fn body(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    Path((reference, number)): Path<(String, String)>,
+) -> PageResult {
+    let heartbeat = ctx.heartbeat(&reference)?;
+    let found = match number.parse() {
+        Ok(number) => ctx.ping_body(heartbeat.id, number).await?,
+        Err(_) => None,
+    };
+    Ok(match found {
+        Some(body) if is_text(&body) => {
+            ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response()
+        }
+        Some(body) => {
+            let headers = [
+                (CONTENT_TYPE, "application/octet-stream"),
+                (CONTENT_DISPOSITION, "attachment; filename=\"ping.bin\""),
+            ];
+            (headers, body).into_response()
+        }
+        None => error_page(
+            StatusCode::NOT_FOUND,
+            "Not found",
+            "No body is stored for this ping.",
+            &format!(
+                "Recent pings are listed at {}.",
+                pages
+                    .base
+                    .link(&(ctx.project_settings().dashboard_path() + &path(heartbeat.id)))
+            ),
+        ),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_body_is_shown_as_text() {
+        let colours = body_excerpt("\u{1b}[32mok\u{1b}[0m\r\n3 rows\tdone\n".as_bytes());
+        assert_eq!(colours.text, "␛[32mok␛[0m\n3 rows\tdone");
+        assert!(!colours.more);
+        let long = body_excerpt(format!("{}!", "é".repeat(EXCERPT_CHARS)).as_bytes());
+        assert!(long.text.starts_with("…é") && long.text.ends_with("é!"));
+        assert!(long.more && long.text.chars().count() == EXCERPT_CHARS);
+        // The end was cut off within a character.
+        assert_eq!(body_excerpt(&"né".as_bytes()[..2]).text, "n");
+    }
+
+    #[test]
+    fn a_binary_body_is_shown_in_hexadecimal() {
+        let png = body_excerpt(&[0x89, 0x50, 0x4e, 0x47]);
+        assert_eq!(png.text, "89 50 4e 47");
+        assert!(body_excerpt(&[0; HEX_BYTES + 1]).more);
+    }
+}

@@ -1,0 +1,395 @@
+//! The incident page: cause, timeline with evidence, deliveries and user actions.
+
+use std::collections::HashSet;
+
+use askama::Template;
+use axum::Form;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{ApiError, Editor, Resources, Viewer};
+use vigilmon_common::annotations::Annotations;
+use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
+use vigilmon_common::incident::{
+    Evidence, Incident, RegionEvidence, Subject, Transition, TransitionKind,
+};
+use vigilmon_common::monitor::display_target;
+use vigilmon_common::notify::matching::{self, Case, Silenced};
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::outcome::OutcomeKind;
+use vigilmon_common::time::Time;
+
+use self::comparison::ComparisonTable;
+use super::dependencies::RelatedOutages;
+use super::format::{HtmlTime, format_duration, vote};
+use super::incidents::{span, what};
+use super::{
+    Frame, PageResult, Pages, RenderMode, error_page, heartbeats, monitor, schedule, see_other,
+    unknown, unprocessable,
+};
+
+mod comparison;
+
+/// The maximum number of delivery attempts searched per channel.
+const ATTEMPTS_MAX: usize = 500;
+
+struct TimelineEntry {
+    seq: u32,
+    kind: &'static str,
+    class: &'static str,
+    at: HtmlTime,
+    by: String,
+    note: String,
+    evidence: Option<EvidenceView>,
+}
+
+/// The evidence for a transition.
+struct EvidenceView {
+    rule: String,
+    otherwise: String,
+    votes: Vec<VoteRow>,
+    heartbeat: Option<HeartbeatEvidenceView>,
+}
+
+/// The evidence for a transition of a heartbeat incident.
+struct HeartbeatEvidenceView {
+    schedule: String,
+    grace: Option<String>,
+    last_ping: Option<HtmlTime>,
+    due: Option<HtmlTime>,
+    late: Option<String>,
+}
+
+struct VoteRow {
+    vote: &'static str,
+    name: String,
+    confirmed: bool,
+    said: Vec<String>,
+}
+
+struct Delivery {
+    channel: String,
+    event: String,
+    at: Option<HtmlTime>,
+    attempt: u32,
+    result: &'static str,
+    detail: String,
+}
+
+#[derive(Template)]
+#[template(path = "pages/incident.html", blocks = ["main"])]
+struct IncidentPage {
+    frame: Frame,
+    id: String,
+    what: String,
+    /// Whether the subject is a heartbeat.
+    of_heartbeat: bool,
+    /// The path of the monitor's page, unless it was deleted.
+    monitor: Option<String>,
+    target: String,
+    status: &'static str,
+    scope: &'static str,
+    severity: &'static str,
+    is_open: bool,
+    reason: String,
+    regions: String,
+    started: HtmlTime,
+    ended: Option<HtmlTime>,
+    lasted: String,
+    up_for: Option<String>,
+    up_in_between: Option<String>,
+    resolution: &'static str,
+    taken_by: String,
+    /// The silences that hold the incident's notifications, and when each ends.
+    silences: Vec<(String, HtmlTime)>,
+    affected: Vec<String>,
+    annotations: Annotations,
+    outages: RelatedOutages,
+    comparison: Option<ComparisonTable>,
+    steps: Vec<TimelineEntry>,
+    deliveries: Vec<Delivery>,
+}
+
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    Path(id): Path<String>,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
+    let incident = api::incident::find(&ctx, &id).await?;
+    let deliveries = deliveries(&ctx, &incident).await?;
+    let outages = RelatedOutages::of(&ctx, &incident).await?;
+    let now = ctx.now();
+    let page = build_page(
+        frame,
+        &incident,
+        deliveries,
+        outages,
+        &ctx.resources(),
+        &ctx.routing(),
+        now,
+    );
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+fn build_page(
+    frame: Frame,
+    incident: &Incident,
+    deliveries: Vec<Delivery>,
+    outages: RelatedOutages,
+    directory: &Resources,
+    routing: &Routing,
+    now: Time,
+) -> IncidentPage {
+    let (monitor, target, affected) = match &incident.subject {
+        Subject::Monitor(facts) => {
+            let path = subject_path(facts.id, directory);
+            (
+                path,
+                display_target(&facts.target, facts.invert),
+                Vec::new(),
+            )
+        }
+        Subject::System(facts) => (None, String::new(), facts.affected.clone()),
+    };
+    let regions = incident.named.iter().map(|r| directory.display_name(r));
+    IncidentPage {
+        frame,
+        id: incident.id.to_string(),
+        what: what(incident),
+        of_heartbeat: is_heartbeat_incident(incident),
+        monitor,
+        target,
+        status: incident.status.as_str(),
+        scope: incident.scope.as_str(),
+        severity: incident.severity.as_str(),
+        is_open: incident.is_open(),
+        reason: incident.current_reason().to_string(),
+        regions: regions.collect::<Vec<_>>().join(", "),
+        started: HtmlTime::at(incident.started_at),
+        ended: incident.ended_at.map(HtmlTime::at),
+        lasted: span(incident, now),
+        up_for: incident
+            .up_since()
+            .map(|since| format_duration(now.since(since))),
+        up_in_between: incident.up_duration().map(format_duration),
+        resolution: incident.resolution.map_or("", |why| why.as_str()),
+        silences: silences(incident, routing, now),
+        taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
+        affected,
+        outages,
+        annotations: match &incident.subject {
+            Subject::Monitor(facts) => facts.annotations.clone(),
+            Subject::System(_) => Annotations::default(),
+        },
+        comparison: incident
+            .comparison()
+            .map(|it| ComparisonTable::new(it, directory)),
+        steps: steps(incident, directory),
+        deliveries,
+    }
+}
+
+/// The path of a monitor's or heartbeat's page, unless it was deleted.
+pub(super) fn subject_path(id: MonitorId, directory: &Resources) -> Option<String> {
+    let monitor = directory.monitor_by_id(id);
+    let monitor = monitor.map(|monitor| monitor::path(monitor.id));
+    let heartbeat = || directory.heartbeat_by_id(id);
+    monitor.or_else(|| heartbeat().map(|heartbeat| heartbeats::path(heartbeat.id)))
+}
+
+/// The incident's transitions, newest first.
+fn steps(incident: &Incident, directory: &Resources) -> Vec<TimelineEntry> {
+    let step = |transition: &Transition| TimelineEntry {
+        seq: transition.seq,
+        kind: transition.kind.as_str(),
+        class: class(transition.kind),
+        at: HtmlTime::at(transition.at),
+        by: transition.by.clone().unwrap_or_default(),
+        note: transition.note.clone(),
+        evidence: transition
+            .evidence
+            .as_ref()
+            .map(|e| evidence_view(e, directory)),
+    };
+    incident.transitions.iter().rev().map(step).collect()
+}
+
+fn silences(incident: &Incident, routing: &Routing, now: Time) -> Vec<(String, HtmlTime)> {
+    let shown = |Silenced { silence, until }| {
+        let channels = silence
+            .channels
+            .iter()
+            .filter_map(|id| routing.channels.get(id));
+        let channels: String = channels
+            .map(|channel| format!(", to {}", channel.name))
+            .collect();
+        (format!("{silence}{channels}"), HtmlTime::at(until))
+    };
+    let case = Case::of(incident);
+    matching::silences(&case, routing, now)
+        .filter(|_| incident.is_open())
+        .map(shown)
+        .collect()
+}
+
+fn is_heartbeat_incident(incident: &Incident) -> bool {
+    match &incident.subject {
+        Subject::Monitor(facts) => facts.kind == "heartbeat",
+        Subject::System(_) => false,
+    }
+}
+
+const fn class(kind: TransitionKind) -> &'static str {
+    match kind {
+        TransitionKind::Opened | TransitionKind::Widened => "down",
+        TransitionKind::Narrowed | TransitionKind::Flapping => "degraded",
+        TransitionKind::Acknowledged | TransitionKind::Commented => "none",
+        TransitionKind::Resolved => "up",
+    }
+}
+
+fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
+    let row = |region: &RegionEvidence| VoteRow {
+        vote: vote(region.standing),
+        name: directory.display_name(&region.region),
+        confirmed: region.confirmed,
+        said: said(region, directory),
+    };
+    EvidenceView {
+        rule: evidence.rule.clone(),
+        otherwise: evidence.otherwise.clone(),
+        votes: evidence.regions.iter().map(row).collect(),
+        heartbeat: evidence
+            .heartbeat
+            .as_ref()
+            .map(|facts| HeartbeatEvidenceView {
+                schedule: schedule::describe(&facts.schedule),
+                grace: (!facts.grace.is_zero()).then(|| schedule::grace(facts.grace)),
+                last_ping: facts.last_ping_at.map(HtmlTime::at),
+                due: facts.due_at.map(HtmlTime::at),
+                // Less than a second is only processing delay.
+                late: facts
+                    .late
+                    .filter(|late| late.as_secs() > 0)
+                    .map(format_duration),
+            }),
+    }
+}
+
+/// One line for the latest result of each agent in a region.
+fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
+    let several = region.agents.len() > 1;
+    let line = |agent: &vigilmon_common::incident::AgentEvidence| {
+        let result = match (&agent.reason, agent.outcome) {
+            (Some(reason), _) => reason.to_string(),
+            (None, Some(OutcomeKind::Up)) => "up".to_owned(),
+            (None, Some(outcome)) => outcome.as_str().to_owned(),
+            (None, None) => return "no results yet".to_owned(),
+        };
+        let run = match agent.run_length {
+            0 | 1 => String::new(),
+            length => format!(", {length} in a row"),
+        };
+        let prefix = match several {
+            true => format!("{}: ", agent_name(agent.agent, directory)),
+            false => String::new(),
+        };
+        format!("{prefix}{result} · {} old{run}", format_duration(agent.age))
+    };
+    let because = (!region.because.is_empty()).then(|| region.because.clone());
+    let lines = because.into_iter().chain(region.agents.iter().map(line));
+    let lines: Vec<String> = lines.collect();
+    match lines.is_empty() {
+        true => vec!["no results yet".to_owned()],
+        false => lines,
+    }
+}
+
+/// An agent's name, or its ID if it was deleted.
+pub(super) fn agent_name(id: AgentId, directory: &Resources) -> String {
+    let name = directory.agent_name(id);
+    name.map_or_else(|| id.to_string(), |name| name.to_string())
+}
+
+/// The channels without an attempt yet, followed by all delivery attempts, newest first.
+async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delivery>> {
+    let found = ctx.incident_deliveries(incident, ATTEMPTS_MAX).await?;
+    let tried: HashSet<ChannelId> = found.iter().map(|d| d.channel).collect();
+    let name = |id: &ChannelId| {
+        ctx.channel_name(*id)
+            .map_or_else(|| id.to_string(), |name| name.to_string())
+    };
+    let waiting = incident
+        .told
+        .iter()
+        .filter(|notified| !tried.contains(&notified.channel));
+    let waiting = waiting.map(|notified| Delivery {
+        channel: name(&notified.channel),
+        event: String::new(),
+        at: None,
+        attempt: 0,
+        result: "waiting",
+        detail: "not attempted yet".to_owned(),
+    });
+    let tried = found.iter().map(|d| Delivery {
+        channel: name(&d.channel),
+        event: d.event.clone(),
+        at: Some(HtmlTime::at(d.at)),
+        attempt: d.attempt,
+        result: d.result.as_str(),
+        detail: d.detail.clone(),
+    });
+    Ok(waiting.chain(tried).collect())
+}
+
+/// The fields of the page's action forms.
+#[derive(Deserialize)]
+pub(super) struct ActionForm {
+    #[serde(default)]
+    note: String,
+    #[serde(default)]
+    force: String,
+}
+
+/// Acknowledges, comments on or resolves an incident.
+pub(super) async fn act(
+    ctx: Editor,
+    Path((id, action)): Path<(String, String)>,
+    Form(form): Form<ActionForm>,
+) -> PageResult {
+    let note = form.note.trim().to_owned();
+    let is_empty = note.is_empty();
+    let r#ref = api::incident::find(&ctx, &id).await?.id.to_string();
+    let done = match action.as_str() {
+        "acknowledge" => {
+            let request = request!(AcknowledgeIncidentRequest { r#ref, note });
+            api::incident::acknowledge(&ctx, request).await
+        }
+        "comment" => {
+            let request = request!(CommentIncidentRequest { r#ref, text: note });
+            api::incident::comment(&ctx, request).await
+        }
+        "resolve" => {
+            let force = form.force == "yes";
+            api::incident::resolve(&ctx, request!(ResolveIncidentRequest { r#ref, force })).await
+        }
+        _ => return Ok(unknown("action")),
+    };
+    Ok(match done {
+        Ok(incident) => see_other(&format!("/incidents/{}", incident.id)),
+        Err(ApiError::Invalid(_)) if is_empty => unprocessable("The comment is empty."),
+        Err(ApiError::Invalid(_)) => {
+            let limit = api::incident::NOTE_MAX;
+            unprocessable(&format!("The comment is longer than {limit} characters."))
+        }
+        // The API's hint refers to a command-line flag.
+        Err(ApiError::Rejected { message, hint }) if !hint.is_empty() => {
+            let hint = "Acknowledge the incident, or go back and select \"Resolve even if it is still down\".";
+            error_page(StatusCode::CONFLICT, "Request failed", &message, hint)
+        }
+        Err(error) => return Err(error.into()),
+    })
+}

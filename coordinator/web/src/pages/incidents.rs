@@ -1,0 +1,240 @@
+//! The incident list, and the incident rows that other pages embed. Incidents are sorted newest
+//! first, but the first page starts with the open ones regardless of age.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::State;
+use vigilmon_api::api;
+use vigilmon_api::api::{ApiError, IncidentPlace, Resources, Viewer};
+use vigilmon_common::incident::{Incident, IncidentFilter, Scope, Subject};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::mask_tokens;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::LATELY;
+
+use self::view::{STATES, View};
+use super::filter_form::{FilterErrors, suggested_names};
+use super::format::{HtmlTime, format_duration};
+use super::params::Params;
+use super::uptime::PERIOD_LABELS as PERIOD_NAMES;
+use super::{Frame, PageResult, Pages, RenderMode};
+
+mod view;
+
+/// Incidents per page.
+const PAGE: usize = 50;
+/// How often live updates repeat a search of the history while no open incident changes.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
+
+/// An incident in a list.
+pub(super) struct IncidentRow {
+    pub(super) id: String,
+    pub(super) what: String,
+    pub(super) status: &'static str,
+    pub(super) scope: &'static str,
+    pub(super) severity: &'static str,
+    pub(super) why: String,
+    pub(super) started: HtmlTime,
+    pub(super) lasted: Option<String>,
+}
+
+impl IncidentRow {
+    pub(super) fn of(incident: &Incident, directory: &Resources) -> Self {
+        let names = incident.named.iter().map(|r| directory.display_name(r));
+        let names: Vec<String> = names.collect();
+        let why = match (&incident.subject, names.join(", ")) {
+            // The summary is already the title.
+            (Subject::System(_), _) => String::new(),
+            (Subject::Monitor(_), names) if names.is_empty() => {
+                incident.current_reason().to_string()
+            }
+            (Subject::Monitor(_), names) => format!("{} — {names}", incident.current_reason()),
+        };
+        Self {
+            id: incident.id.to_string(),
+            what: what(incident),
+            status: incident.status.as_str(),
+            scope: incident.scope.as_str(),
+            severity: incident.severity.as_str(),
+            why,
+            started: HtmlTime::at(incident.started_at),
+            lasted: incident.duration().map(format_duration),
+        }
+    }
+
+    /// Whether to show the scope. The usual one, global, is omitted.
+    pub(super) fn special(&self) -> bool {
+        self.scope != Scope::Global.as_str()
+    }
+}
+
+/// The incident's title.
+pub(super) fn what(incident: &Incident) -> String {
+    match &incident.subject {
+        Subject::Monitor(facts) => facts.name.clone(),
+        Subject::System(facts) => facts.summary.clone(),
+    }
+}
+
+/// A link that filters by state.
+struct Chip {
+    state: &'static str,
+    path: String,
+    is_current: bool,
+    /// Only open incidents are counted, because they are all in memory.
+    count: Option<usize>,
+}
+
+struct Period {
+    value: &'static str,
+    name: &'static str,
+    is_selected: bool,
+}
+
+#[derive(Template)]
+#[template(path = "pages/incidents.html", blocks = ["main"])]
+struct IncidentsPage {
+    frame: Frame,
+    view: View,
+    errors: FilterErrors,
+    /// The number of open incidents that match the filters, whatever the state filter is.
+    matching: usize,
+    is_state_valid: bool,
+    chips: Vec<Chip>,
+    periods: Vec<Period>,
+    /// The suggestions for the monitor and label filters.
+    names: Vec<String>,
+    labels: Vec<String>,
+    rows: Vec<IncidentRow>,
+    /// Whether this is the first page.
+    first: bool,
+    after: Option<String>,
+}
+
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    params: Params,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "incidents", "Incidents");
+    let view = View::read(&ctx, &params);
+    let cursor = IncidentPlace::read(params.one("behind"));
+    let mut problems = Problems::none();
+    let filter = validate(&ctx, &view, &mut problems).await?;
+    let (mut found, mut open, mut open_count) = (Vec::new(), Vec::new(), None);
+    let mut version = None;
+    if let Some(filter) = filter {
+        let any_state = IncidentFilter {
+            statuses: Vec::new(),
+            ..filter.clone()
+        };
+        open = ctx.incidents(true);
+        open.retain(|one| any_state.matches(one));
+        open_count = Some(open.len());
+        open.retain(|one| cursor.is_none() && filter.accepts(one.status));
+        // These filters can read the whole history.
+        if !filter.labels.is_empty() || filter.since.is_some() || filter.until.is_some() {
+            let path = view.path(params.one("behind"));
+            let current = live_version(&path, frame.open, &open, ctx.now());
+            if let Some(response) = render_mode.unchanged(&frame, &current) {
+                return Ok(response);
+            }
+            version = Some(current);
+        }
+        found = ctx.find_incidents(&filter, cursor, PAGE + 1).await?;
+    }
+    let last = found.get(PAGE - 1).filter(|_| found.len() > PAGE);
+    let chips = STATES.iter().map(|&(state, _)| Chip {
+        state,
+        path: view.with_state(state).path(""),
+        is_current: view.state == state,
+        count: open_count.filter(|_| state == "open"),
+    });
+    let chips: Vec<Chip> = chips.collect();
+    let periods = LATELY
+        .iter()
+        .zip(PERIOD_NAMES)
+        .map(|(&(value, _), name)| Period {
+            value,
+            name,
+            is_selected: view.period == value,
+        });
+    let page = {
+        let directory = ctx.resources();
+        let shown = open_first(&open, found.get(..PAGE).unwrap_or(&found));
+        IncidentsPage {
+            matching: open_count.unwrap_or(frame.open),
+            frame,
+            errors: FilterErrors(problems),
+            is_state_valid: chips.iter().any(|chip| chip.is_current),
+            chips,
+            periods: periods.collect(),
+            names: suggested_names(&directory),
+            labels: directory.suggested_labels().to_vec(),
+            rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
+            first: cursor.is_none(),
+            after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
+            view,
+        }
+    };
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
+    Ok(render_mode.versioned(response, version.as_deref()))
+}
+
+/// Changes with the number of open incidents, with those on the page, and once per [`SEARCH_INTERVAL`].
+fn live_version(path: &str, open_count: usize, shown: &[Arc<Incident>], now: Time) -> String {
+    let row = |one: &Arc<Incident>| {
+        format!(
+            "{} {} {}",
+            one.id,
+            one.status.as_str(),
+            one.current_reason()
+        )
+    };
+    let rows: Vec<String> = shown.iter().take(PAGE).map(row).collect();
+    format!(
+        "{path} {open_count} {} {}",
+        now.floor(SEARCH_INTERVAL),
+        rows.join("\n")
+    )
+}
+
+/// The filter of a view. `None` if it is invalid, with the reasons in `problems`.
+async fn validate(
+    ctx: &Viewer,
+    view: &View,
+    problems: &mut Problems,
+) -> api::Result<Option<IncidentFilter>> {
+    let request = view.request(ctx.now(), problems);
+    match api::incident::filter(ctx, &request).await {
+        Ok(filter) => return Ok(problems.is_empty().then_some(filter)),
+        Err(ApiError::Invalid(found)) => problems.extend(found),
+        Err(ApiError::NotFound { .. }) => {
+            let message = format!("no monitor or heartbeat is named “{}”", view.monitor);
+            problems.add("monitor", mask_tokens(&message), "check the spelling");
+        }
+        Err(error) => return Err(error),
+    }
+    Ok(None)
+}
+
+/// The open incidents, followed by the others in `newest`.
+fn open_first<'a>(
+    open: &'a [Arc<Incident>],
+    newest: &'a [Arc<Incident>],
+) -> impl Iterator<Item = &'a Incident> {
+    let open = &open[..open.len().min(PAGE)];
+    let is_shown = |one: &&Arc<Incident>| !open.iter().any(|shown| shown.id == one.id);
+    open.iter()
+        .chain(newest.iter().filter(is_shown))
+        .map(Arc::as_ref)
+}
+
+/// The incident's duration, up to `now` if it is open.
+pub(super) fn span(incident: &Incident, now: Time) -> String {
+    let end = incident.ended_at.unwrap_or(now);
+    format_duration(end.since(incident.started_at))
+}

@@ -1,0 +1,543 @@
+//! The dashboard: server-rendered pages for signed-in users, with live updates.
+//!
+//! Every page works without scripts. With them, it listens to `/live`, fetches its main part again
+//! and patches the differences in place. Pages load nothing from other sites, and contain no inline
+//! scripts, inline styles or secrets.
+//!
+//! Paths in the code are those of [`routes`]. Templates prefix them with the path of the public URL
+//! and the project (`{{ frame.base }}/agents`), or with the former alone for pages that belong to
+//! no project (`{{ frame.root }}/sign-in`). For redirects, [`project_path`] and [`finish`] add the
+//! prefixes.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderName,
+    HeaderValue, IF_NONE_MATCH, LOCATION, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::request::Parts;
+use axum::middleware::{self, Next};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use tokio::sync::Semaphore;
+use url::Url;
+use vigilmon_api::api::access::account::AccountAccess;
+use vigilmon_api::api::access::ack::AckAccess;
+use vigilmon_api::api::access::oidc::OidcAccess;
+use vigilmon_api::api::access::session::SessionAccess;
+use vigilmon_api::api::{ApiError, Gateway, RequiredRole, Viewer};
+use vigilmon_common::project::Project;
+use vigilmon_common::public_url::BasePath;
+use vigilmon_runtime::random;
+
+use crate::response::entity_tag;
+
+/// An API request with the listed fields. All others have their default values.
+macro_rules! request {
+    ($type:ident { $($field:ident $(: $value:expr)?),* }) => {
+        vigilmon_proto::v1::$type { $($field $(: $value)?,)* ..Default::default() }
+    };
+}
+
+mod account;
+mod ack;
+mod agents;
+mod assets;
+mod bulk;
+mod channels;
+mod check;
+mod code_spans;
+pub(crate) mod cookie;
+mod dependencies;
+mod favicon;
+mod fields;
+mod filter_form;
+mod first_steps;
+mod form_page;
+mod format;
+mod guard;
+mod heartbeat;
+mod heartbeats;
+mod history_bar;
+mod incident;
+mod incidents;
+mod list;
+mod live;
+mod monitor;
+mod not_found;
+mod oidc;
+mod overview;
+mod params;
+mod phases;
+mod project_path;
+mod reports;
+mod response_times;
+pub mod routes;
+mod routing;
+mod schedule;
+mod settings;
+mod sign_in;
+mod silences;
+mod status_pages;
+mod switcher;
+mod system_incidents;
+mod uptime;
+mod wall;
+
+/// The header that requests only a page's main part.
+const PART_HEADER: &str = "x-vigilmon-part";
+/// The content security policy: same-origin resources only, and no framing.
+const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
+                      connect-src 'self'; img-src 'self' data:; form-action 'self'; \
+                      base-uri 'none'; frame-ancestors 'none'";
+
+/// The state shared by all page handlers.
+#[derive(Clone)]
+pub(crate) struct Pages {
+    gateway: Gateway,
+    sessions: SessionAccess,
+    accounts: AccountAccess,
+    oidc: Option<OidcAccess>,
+    ack_links: AckAccess,
+    public_url: Arc<Url>,
+    /// The path of the public URL, which prefixes all routes.
+    base: BasePath,
+    streams: Arc<Semaphore>,
+    join_tokens: agents::JoinTokens,
+    /// The cache of response time charts.
+    charts: response_times::Charts,
+    /// A random ID that changes with each restart.
+    boot_id: Arc<str>,
+}
+
+impl Pages {
+    const fn has_sso(&self) -> bool {
+        self.oidc.is_some()
+    }
+}
+
+/// All pages of the dashboard.
+pub fn router(
+    gateway: Gateway,
+    sessions: SessionAccess,
+    oidc: Option<OidcAccess>,
+    ack_links: AckAccess,
+    public_url: Arc<Url>,
+) -> Router {
+    let reserved_names = oidc.as_ref().map(OidcAccess::join_projects);
+    let pages = Pages {
+        base: BasePath::of(&public_url),
+        accounts: gateway.new_account_access(reserved_names.unwrap_or_default()),
+        oidc,
+        ack_links,
+        sessions,
+        public_url,
+        gateway,
+        streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
+        charts: response_times::Charts::default(),
+        join_tokens: agents::JoinTokens::default(),
+        boot_id: format!("{:x}", random::number()).into(),
+    };
+    let same_origin = middleware::from_fn_with_state(pages.clone(), guard::same_origin);
+    // Fallbacks change nothing, so they are added after the guard.
+    let with_fallbacks = |router: Router<Pages>| {
+        router
+            .fallback(not_found::unknown_path)
+            .method_not_allowed_fallback(not_found::wrong_method)
+    };
+    let in_project = with_fallbacks(routes::router().layer(same_origin.clone()));
+    let router = routes::router()
+        .route("/projects", get(switcher::redirect))
+        .route("/projects/", get(switcher::redirect))
+        .route("/sign-in", get(sign_in::page).post(sign_in::submit))
+        .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
+        .route("/sign-out", post(sign_in::sign_out))
+        .merge(account::routes())
+        .route("/account/oidc", get(oidc::start))
+        .route("/account/oidc/callback", get(oidc::callback))
+        .route("/assets/down.svg", get(favicon::serve))
+        .route("/assets/{name}", get(assets::serve))
+        .layer(same_origin)
+        // Outside the guard: apps send no `Origin`, and the link is the proof, not a cookie.
+        .route("/ack/{token}", get(ack::page).post(ack::press));
+    with_fallbacks(router)
+        .merge(project_path::router(in_project.with_state(pages.clone())))
+        .layer(middleware::from_fn_with_state(pages.clone(), finish))
+        .with_state(pages)
+}
+
+/// Renders error pages, prefixes redirects with the base path, and adds security and cache headers.
+async fn finish(State(pages): State<Pages>, request: Request, next: Next) -> Response {
+    let mut response = next.run(request).await;
+    if let Some(details) = response.extensions_mut().remove::<ErrorDetails>() {
+        let (head, body) = details.page(response.status(), &pages.base).into_parts();
+        *response.body_mut() = body;
+        response.headers_mut().remove(CONTENT_LENGTH);
+        response.headers_mut().extend(head.headers);
+    }
+    let headers = response.headers_mut();
+    let to = headers.get(LOCATION).and_then(|path| path.to_str().ok());
+    // A redirect to the OIDC provider is an absolute URL.
+    let to = to.filter(|to| to.starts_with('/'));
+    if let Some(Ok(to)) = to.map(|path| HeaderValue::from_str(&pages.base.link(path))) {
+        headers.insert(LOCATION, to);
+    }
+    let fixed = [
+        (CONTENT_SECURITY_POLICY, POLICY),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        // With `no-referrer`, forms would not send their origin.
+        (REFERRER_POLICY, "same-origin"),
+        (
+            HeaderName::from_static("cross-origin-opener-policy"),
+            "same-origin",
+        ),
+        (
+            HeaderName::from_static("cross-origin-resource-policy"),
+            "same-origin",
+        ),
+    ];
+    for (name, value) in fixed {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    headers
+        .entry(CACHE_CONTROL)
+        .or_insert(HeaderValue::from_static("no-store"));
+    response
+}
+
+/// The data for the layout around every page's main part.
+struct Frame {
+    /// The prefix of pages that belong to no project: the path of the public URL.
+    root: BasePath,
+    /// The prefix of the project's pages.
+    base: String,
+    project: Arc<Project>,
+    title: String,
+    /// The active navigation item.
+    here: &'static str,
+    who: String,
+    role: &'static str,
+    may_act: bool,
+    is_admin: bool,
+    is_operator: bool,
+    /// Whether the user signed in with an account, and not with a token or a sign-in link.
+    has_account: bool,
+    /// Whether the user can create the installation's first account.
+    offers_setup: bool,
+    /// The projects that the user can switch to.
+    projects: switcher::ProjectList,
+    /// The number of open incidents.
+    open: usize,
+    /// The number of heartbeats in each status.
+    heartbeats: heartbeats::Counts,
+    /// The number of monitors that are down, for the title and the favicon.
+    down: usize,
+    /// The change marker at the time of rendering.
+    mark: String,
+}
+
+impl Frame {
+    /// Call this before reading any other data, so that every later change triggers a live update.
+    fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
+        let mark = live::mark(pages, ctx);
+        let project = ctx.project_settings();
+        let heartbeats = heartbeats::counts(&ctx.heartbeat_statuses().read());
+        Self {
+            root: pages.base.clone(),
+            base: pages.base.link(&project.dashboard_path()),
+            project,
+            title: title.to_owned(),
+            here,
+            who: ctx.name(),
+            role: ctx.role().as_str(),
+            may_act: ctx.has_role(RequiredRole::Editor),
+            is_admin: ctx.has_role(RequiredRole::Admin),
+            is_operator: ctx.has_role(RequiredRole::Operator),
+            has_account: ctx.email().is_some(),
+            offers_setup: ctx.has_role(RequiredRole::Operator) && !pages.accounts.has_accounts(),
+            projects: switcher::ProjectList::for_menu(ctx),
+            open: ctx.incidents(true).len(),
+            heartbeats,
+            down: live::monitors_down(ctx),
+            mark,
+        }
+    }
+
+    /// The end of the page title, which distinguishes the browser tabs of different projects.
+    fn title_suffix(&self) -> String {
+        match self.project.id.is_default() {
+            true => "Vigilmon".to_owned(),
+            false => format!("{} · Vigilmon", self.project.name),
+        }
+    }
+
+    /// The start of a CLI command that acts on this project.
+    fn cli(&self) -> String {
+        match self.project.id.is_default() {
+            true => "vigilmon".to_owned(),
+            false => format!("vigilmon --project {}", self.project.name),
+        }
+    }
+
+    /// Heartbeats that are down or late.
+    fn wrong(&self) -> usize {
+        heartbeats::down_or_late(&self.heartbeats)
+    }
+}
+
+/// Whether to render the whole page, or only its main part if that has changed.
+struct RenderMode {
+    part: bool,
+    known: Option<String>,
+}
+
+impl<S: Sync> FromRequestParts<S> for RenderMode {
+    type Rejection = std::convert::Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
+        let known = parts.headers.get(IF_NONE_MATCH);
+        Ok(Self {
+            part: parts.headers.contains_key(PART_HEADER),
+            known: known.and_then(|k| k.to_str().ok()).map(str::to_owned),
+        })
+    }
+}
+
+impl RenderMode {
+    /// Responds with the page or its main part.
+    fn respond(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
+        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        (counts, self.rendered(page, main)).into_response()
+    }
+
+    /// Responds with 304 to a live update that already has this version, so that a costly page need
+    /// not be calculated. See [`Self::versioned`].
+    fn unchanged(&self, frame: &Frame, version: &str) -> Option<Response> {
+        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        let is_known = self.part && self.known == Some(entity_tag(version));
+        is_known.then(|| (StatusCode::NOT_MODIFIED, counts).into_response())
+    }
+
+    /// Identifies a live update by `version`, if there is one, instead of by its content.
+    fn versioned(&self, mut response: Response, version: Option<&str>) -> Response {
+        let tag = version.filter(|_| self.part).map(entity_tag);
+        if let Some(Ok(tag)) = tag.map(HeaderValue::try_from) {
+            response.headers_mut().insert(ETAG, tag);
+        }
+        response
+    }
+
+    fn rendered(&self, page: &impl Template, main: &impl Template) -> Response {
+        let rendered = if self.part {
+            main.render()
+        } else {
+            page.render()
+        };
+        let Ok(text) = rendered else {
+            return plain_error(StatusCode::INTERNAL_SERVER_ERROR, "cannot render this page");
+        };
+        if !self.part {
+            return Html(text).into_response();
+        }
+        let tag = entity_tag(&text);
+        if self.known.as_deref() == Some(tag.as_str()) {
+            return StatusCode::NOT_MODIFIED.into_response();
+        }
+        let mut response = Html(text).into_response();
+        if let Ok(tag) = HeaderValue::from_str(&tag) {
+            response.headers_mut().insert(ETAG, tag);
+        }
+        response
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/refused.html")]
+struct ErrorPage<'a> {
+    base: &'a BasePath,
+    project_path: &'a str,
+    title: &'a str,
+    text: &'a str,
+    hint: &'a str,
+}
+
+/// The content of an error page.
+#[derive(Clone)]
+struct ErrorDetails {
+    title: String,
+    text: String,
+    hint: String,
+    /// The prefix of the overview that the page links to.
+    project_path: String,
+}
+
+impl ErrorDetails {
+    fn page(&self, status: StatusCode, base: &BasePath) -> Response {
+        let page = ErrorPage {
+            base,
+            project_path: &self.project_path,
+            title: &self.title,
+            text: &self.text,
+            hint: &self.hint,
+        };
+        match page.render() {
+            Ok(page) => (status, Html(page)).into_response(),
+            Err(_) => plain_error(status, &self.text),
+        }
+    }
+}
+
+/// An error response that [`finish`] renders as a page.
+fn error_page(status: StatusCode, title: &str, text: &str, hint: &str) -> Response {
+    let details = ErrorDetails {
+        title: title.to_owned(),
+        text: text.to_owned(),
+        hint: hint.to_owned(),
+        project_path: String::new(),
+    };
+    (status, Extension(details)).into_response()
+}
+
+fn plain_error(status: StatusCode, text: &str) -> Response {
+    let kind = [(CONTENT_TYPE, "text/plain; charset=utf-8")];
+    (status, kind, format!("{text}\n")).into_response()
+}
+
+/// The request is well-formed, but lacks a confirmation or has an invalid value.
+fn unprocessable(text: &str) -> Response {
+    error_page(StatusCode::UNPROCESSABLE_ENTITY, "Request failed", text, "")
+}
+
+fn unconfirmed(deleted: &str) -> Response {
+    unprocessable(&format!(
+        "Select the confirmation checkbox to delete this {deleted}."
+    ))
+}
+
+/// The path has a segment, such as an action, that the dashboard does not know.
+fn unknown(what: &str) -> Response {
+    error_page(
+        StatusCode::NOT_FOUND,
+        "Not found",
+        &format!("Unknown {what}."),
+        "",
+    )
+}
+
+type PageResult = Result<Response, PageError>;
+
+/// An error of the API layer, shown as a page.
+struct PageError(ApiError);
+
+impl<E: Into<ApiError>> From<E> for PageError {
+    fn from(error: E) -> Self {
+        Self(error.into())
+    }
+}
+
+impl IntoResponse for PageError {
+    fn into_response(self) -> Response {
+        const FAILED: &str = "Request failed";
+        let (status, title, hint) = match &self.0 {
+            ApiError::NotFound {
+                object, reference, ..
+            } => {
+                let text = match reference.as_str() {
+                    "" => format!("This {} does not exist.", object.as_str()),
+                    name => format!("The {} “{name}” does not exist.", object.as_str()),
+                };
+                let hint = "Check the URL. It may have been renamed or deleted.";
+                return error_page(StatusCode::NOT_FOUND, "Not found", &text, hint);
+            }
+            ApiError::Rejected { hint, .. } => (StatusCode::CONFLICT, FAILED, hint.as_str()),
+            ApiError::Exhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "Too many requests", ""),
+            ApiError::Unavailable(_) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Service unavailable",
+                "Try again in a moment.",
+            ),
+            ApiError::Invalid(_)
+            | ApiError::Exists { .. }
+            | ApiError::Conflict { .. }
+            | ApiError::CursorOutOfRange { .. } => (StatusCode::UNPROCESSABLE_ENTITY, FAILED, ""),
+            ApiError::Unauthenticated(_) => (StatusCode::UNAUTHORIZED, "Sign-in required", ""),
+            ApiError::Denied { message, hint } => {
+                let text = fields::sentences(message.trim_start_matches("permission denied: "), "");
+                let hint = fields::sentences(&hint.replace("use a", "sign in with a"), "");
+                return error_page(StatusCode::FORBIDDEN, "Permission denied", &text, &hint);
+            }
+            ApiError::Unimplemented(_) | ApiError::Internal(_) => {
+                (StatusCode::INTERNAL_SERVER_ERROR, FAILED, "")
+            }
+        };
+        error_page(status, title, &self.0.to_string(), hint)
+    }
+}
+
+/// Redirects to a dashboard page. [`finish`] adds the base path.
+fn see_other(path: &str) -> Response {
+    Redirect::to(path).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    /// Whether a path in a template or an asset begins at the root of the host.
+    fn leaves_the_base(line: &str) -> bool {
+        let line = line.replace("/>", ">").replace("/**", "");
+        let starts = ["=\"/", "='/", "(/", "\"/", "'/", "`/"];
+        // What a template puts together stands behind the base.
+        let written = ["href=\"{{", "src=\"{{", "action=\"{{"];
+        let bases = ["{{ base }}", "{{ frame.base }}", "{{ frame.root }}"];
+        // Or is a whole URL, which is called so.
+        let is_url = |rest: &str| {
+            let name = rest.split_once(" }}").map(|(name, _)| name);
+            name.is_some_and(|name| name.ends_with("url"))
+        };
+        let is_based = |rest: &str| is_url(rest) || bases.iter().any(|base| rest.starts_with(base));
+        let mut put_together = written.iter().flat_map(|start| {
+            line.match_indices(start)
+                .map(|(at, _)| at + start.len() - 2)
+        });
+        starts.iter().any(|start| line.contains(start))
+            || put_together.any(|at| !is_based(&line[at..]))
+    }
+
+    #[test]
+    fn no_path_in_a_page_forgets_that_of_the_public_url() {
+        let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let mut found = Vec::new();
+        for folder in [
+            "templates/pages",
+            "templates/pages/account",
+            "templates/pages/agents",
+            "templates/pages/settings",
+            "assets",
+            "assets/status",
+        ] {
+            let all = fs::read_dir(package.join(folder)).unwrap();
+            let paths = all.map(|one| one.unwrap().path());
+            for path in paths.filter(|path| path.is_file()) {
+                let text = fs::read_to_string(&path).unwrap();
+                let lines = text.lines().filter(|line| leaves_the_base(line));
+                found.extend(lines.map(|line| format!("{}: {line}", path.display())));
+            }
+        }
+        assert!(
+            found.is_empty(),
+            "write {{{{ frame.base }}}} before it:\n{}",
+            found.join("\n")
+        );
+        assert!(leaves_the_base("<a href=\"/agents\">"));
+        assert!(leaves_the_base("<a href=\"{{ path }}\">"));
+        assert!(!leaves_the_base("<a href=\"{{ row.url }}\">"));
+        assert!(leaves_the_base("fetch(`/live`)"));
+        assert!(leaves_the_base("background: url(/assets/icon.svg)"));
+    }
+}

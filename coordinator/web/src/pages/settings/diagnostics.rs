@@ -1,0 +1,115 @@
+//! The findings of `vigilmon doctor`, for operators.
+//!
+//! The checks read the stores and connect to the SMTP server and the other coordinators, so they run
+//! when the page is loaded and not on live updates.
+
+use askama::Template;
+use axum::extract::State;
+use vigilmon_api::api;
+use vigilmon_api::api::{Operator, Viewer};
+use vigilmon_common::plural::counted;
+use vigilmon_common::project::DEFAULT_PROJECT;
+use vigilmon_proto::v1::{self, FindingLevel};
+
+use super::NAV_ITEM;
+use crate::pages::code_spans::CodeSpans;
+use crate::pages::form_page::Link;
+use crate::pages::format::HtmlTime;
+use crate::pages::{Frame, PageResult, Pages, RenderMode};
+
+#[derive(Template)]
+#[template(path = "pages/settings/diagnostics.html", blocks = ["main"])]
+struct DiagnosticsPage {
+    frame: Frame,
+    /// `None` in a live update, which leaves the displayed report in place.
+    report: Option<Report>,
+}
+
+struct Report {
+    summary: String,
+    version: String,
+    time: HtmlTime,
+    /// The most severe first.
+    rows: Vec<Row>,
+}
+
+struct Row {
+    /// Failures sort first.
+    rank: u8,
+    class: &'static str,
+    level: &'static str,
+    check: String,
+    text: CodeSpans,
+    remedy: Option<CodeSpans>,
+    /// A page of the `default` project that replaces the remedy's command.
+    link: Option<Link>,
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> PageResult {
+    Operator::try_from(&ctx)?;
+    let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Diagnostics");
+    let report = match render_mode.part {
+        true => None,
+        false => Some(Report::run(ctx).await?),
+    };
+    let page = DiagnosticsPage { frame, report };
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+impl Report {
+    /// The report is about the installation, whichever project is selected.
+    async fn run(ctx: Viewer) -> api::Result<Self> {
+        let ctx = Operator::try_from(&ctx.in_project(DEFAULT_PROJECT)?)?;
+        let response = api::diagnose::run(&ctx, v1::DiagnoseRequest {}).await?;
+        let mut rows: Vec<Row> = response.findings.into_iter().map(Row::of).collect();
+        rows.sort_by_key(|row| row.rank);
+        let count = |level: &str| rows.iter().filter(|row| row.level == level).count();
+        let summary = match (count("failure"), count("warning")) {
+            (0, 0) => "No problems found".to_owned(),
+            (0, warnings) => counted(warnings, "warning"),
+            (failures, 0) => counted(failures, "failure"),
+            (failures, warnings) => format!(
+                "{} and {}",
+                counted(failures, "failure"),
+                counted(warnings, "warning")
+            ),
+        };
+        Ok(Self {
+            summary,
+            version: response.version,
+            time: HtmlTime::ago(ctx.now()),
+            rows,
+        })
+    }
+}
+
+impl Row {
+    fn of(finding: v1::Finding) -> Self {
+        let (rank, class, level) = match finding.level() {
+            FindingLevel::Fail | FindingLevel::Unspecified => (0, "down", "failure"),
+            FindingLevel::Warn => (1, "degraded", "warning"),
+            FindingLevel::Ok => (2, "up", "ok"),
+        };
+        let incident = finding.remedy.strip_prefix("run `vigilmon incident show ");
+        let link = match incident.and_then(|rest| rest.strip_suffix('`')) {
+            Some(id) => Some(Link::to(format!("/incidents/{id}"), "View incident")),
+            None if finding.check == "silences" && !finding.remedy.is_empty() => {
+                Some(Link::to("/alerts/silences", "View or end silences"))
+            }
+            None => None,
+        };
+        Self {
+            link,
+            rank,
+            class,
+            level,
+            check: finding.check.replace("alarms", "alerts"),
+            text: CodeSpans::new(finding.text),
+            remedy: (!finding.remedy.is_empty()).then(|| CodeSpans::new(finding.remedy)),
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Members and invitations. An invitation link appears only in the response to the form that created
+//! it, and only if the API layer returns it.
+
+use askama::Template;
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use axum::{Extension, Form};
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{Admin, ApiError};
+use vigilmon_common::account::Email;
+use vigilmon_proto::v1;
+
+use super::{FormErrors, NAV_ITEM, parse_role, role_name};
+use crate::pages::fields::sentences;
+use crate::pages::form_page::field_problems;
+use crate::pages::list::{Cursor, Paging};
+use crate::pages::project_path::LeavesProject;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
+
+const LIST: &str = "/settings/members";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Input {
+    email: String,
+    role: String,
+}
+
+struct Row {
+    email: String,
+    role: &'static str,
+    is_invited: bool,
+    is_self: bool,
+    /// How a removal would affect channels.
+    warnings: Vec<String>,
+}
+
+#[derive(Template)]
+#[template(path = "pages/settings/members.html", blocks = ["main"])]
+struct MembersPage {
+    frame: Frame,
+    rows: Vec<Row>,
+    paging: Paging,
+    input: Input,
+    errors: FormErrors,
+    /// Why a role change or a removal was rejected.
+    rejection: Option<String>,
+    /// How the removal in this request affected channels.
+    warnings: Vec<String>,
+    /// The invitation that this request created.
+    invitation: Option<v1::Invitation>,
+}
+
+impl MembersPage {
+    async fn load(pages: &Pages, ctx: &Admin, cursor: &Cursor) -> api::Result<Self> {
+        let frame = Frame::new(pages, ctx, NAV_ITEM, "Members");
+        let page_token = cursor.token();
+        let listed = api::member::list(ctx, request!(ListMembersRequest { page_token })).await?;
+        let row = |member: v1::Member| Row {
+            role: role_name(member.role()),
+            is_invited: member.state() == v1::MemberState::Invited,
+            is_self: is_self(ctx, &member.email),
+            warnings: Email::parse(&member.email)
+                .map(|email| ctx.removal_warnings(&email))
+                .unwrap_or_default(),
+            email: member.email,
+        };
+        Ok(Self {
+            frame,
+            rows: listed.members.into_iter().map(row).collect(),
+            paging: cursor.paging(LIST, &listed.next_page_token),
+            input: Input::default(),
+            errors: FormErrors::none(),
+            rejection: None,
+            warnings: Vec::new(),
+            invitation: None,
+        })
+    }
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    render_mode: RenderMode,
+    Query(cursor): Query<Cursor>,
+) -> PageResult {
+    let page = MembersPage::load(&pages, &ctx, &cursor).await?;
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+pub(crate) async fn invite(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    render_mode: RenderMode,
+    Form(input): Form<Input>,
+) -> PageResult {
+    let request = request!(CreateInvitationRequest {
+        email: input.email.clone(),
+        role: parse_role(&input.role).into()
+    });
+    let invited = api::member::invite(&ctx, request).await;
+    let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
+    match invited {
+        Ok(invitation) => page.invitation = Some(invitation),
+        Err(ApiError::Exists { .. }) => {
+            page.input = input;
+            let (message, remedy) = ("is already a member", "change the role in the list below");
+            page.errors.0.add("email", message, remedy);
+        }
+        Err(error) => (page.input, page.errors) = (input, FormErrors(field_problems(error)?)),
+    }
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
+    Ok((page.errors.status(), response).into_response())
+}
+
+pub(crate) async fn set_role(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    render_mode: RenderMode,
+    Form(input): Form<Input>,
+) -> PageResult {
+    let role = parse_role(&input.role);
+    // Users who demote themselves can no longer open the list.
+    let loses_access = role != v1::Role::Admin && is_self(&ctx, &input.email);
+    let request = request!(UpdateMemberRequest {
+        email: input.email,
+        role: role.into()
+    });
+    if let Err(error) = api::member::update(&ctx, request).await {
+        return rejected(&pages, &ctx, &render_mode, error).await;
+    }
+    Ok(see_other(if loses_access { "/" } else { LIST }))
+}
+
+pub(crate) async fn remove(
+    State(pages): State<Pages>,
+    ctx: Admin,
+    render_mode: RenderMode,
+    Form(input): Form<Input>,
+) -> PageResult {
+    let leaves = is_self(&ctx, &input.email);
+    let request = request!(DeleteMemberRequest { email: input.email });
+    let warnings = match api::member::delete(&ctx, request).await {
+        Ok(removed) => removed.warnings,
+        Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,
+    };
+    if !leaves && !warnings.is_empty() {
+        let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
+        page.warnings = warnings;
+        return Ok(render_mode.respond(&page.frame, &page, &page.as_main()));
+    }
+    Ok(match leaves {
+        true => (Extension(LeavesProject), see_other("/")).into_response(),
+        false => see_other(LIST),
+    })
+}
+
+/// The list with the reason why a change is not allowed. Other errors get an error page.
+async fn rejected(
+    pages: &Pages,
+    ctx: &Admin,
+    render_mode: &RenderMode,
+    error: ApiError,
+) -> PageResult {
+    let ApiError::Rejected { message, hint } = &error else {
+        return Err(error.into());
+    };
+    let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
+    page.rejection = Some(sentences(message, hint));
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
+    Ok((StatusCode::CONFLICT, response).into_response())
+}
+
+fn is_self(ctx: &Admin, email: &str) -> bool {
+    ctx.email().is_some_and(|own| own.as_str() == email)
+}

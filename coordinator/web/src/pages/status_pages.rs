@@ -1,0 +1,109 @@
+//! The dashboard's list of status pages and their states. Visitors see the pages at `/status/SLUG`
+//! without signing in.
+
+use std::fmt::Display;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_api::api::{PublicPage, Viewer};
+use vigilmon_common::plural::counted;
+use vigilmon_common::status_page::{PublicStatus, open_notice};
+
+use super::{Frame, Pages, RenderMode};
+
+pub(super) mod form;
+pub(super) mod one;
+pub(super) mod subscribers;
+
+/// The path of the list.
+const LIST: &str = "/publish/pages";
+
+/// A status page in the list, and on its own page.
+struct Row {
+    path: String,
+    title: String,
+    /// The public URL.
+    url: String,
+    status: &'static str,
+    has_open_notice: bool,
+    is_private: bool,
+    /// A summary such as `12 entries, 1 down`.
+    entries: String,
+}
+
+impl Row {
+    fn of(ctx: &Viewer, one: &PublicPage) -> Self {
+        let page = &one.page;
+        let standing = ctx.standing(&page.watched());
+        let statuses: Vec<_> = standing.iter().flatten().map(|one| one.status).collect();
+        let has_open_notice = open_notice(&one.posts).is_some();
+        Self {
+            path: path(page.id),
+            title: page.title.clone(),
+            url: page.url(ctx.public_url()),
+            status: PublicStatus::of_all(&statuses, has_open_notice).as_str(),
+            has_open_notice,
+            is_private: page.password.is_some(),
+            entries: entries(&statuses),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/status_pages.html", blocks = ["main"])]
+struct StatusPagesPage {
+    frame: Frame,
+    rows: Vec<Row>,
+}
+
+pub(super) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> Response {
+    let frame = Frame::new(&pages, &ctx, "status-pages", "Status pages");
+    let all: Vec<Arc<PublicPage>> = {
+        let directory = ctx.resources();
+        directory.status_pages().values().cloned().collect()
+    };
+    let mut rows: Vec<Row> = all.iter().map(|one| Row::of(&ctx, one)).collect();
+    rows.sort_by(|a, b| a.title.cmp(&b.title));
+    let page = StatusPagesPage { frame, rows };
+    render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+/// `12 entries, 1 down`.
+fn entries(statuses: &[PublicStatus]) -> String {
+    let mut text = counted(statuses.len(), "entry");
+    for (status, label) in [
+        (PublicStatus::Down, "down"),
+        (PublicStatus::Maintenance, "under maintenance"),
+    ] {
+        match statuses.iter().filter(|one| **one == status).count() {
+            0 => {}
+            count => text.push_str(&format!(", {count} {label}")),
+        }
+    }
+    text
+}
+
+/// The dashboard path of a status page.
+fn path(id: impl Display) -> String {
+    format!("{LIST}/{id}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PublicStatus::{Degraded, Down, Maintenance, Up};
+    use super::entries;
+
+    #[test]
+    fn the_summary_counts_all_entries_and_those_that_are_down() {
+        assert_eq!(entries(&[]), "0 entries");
+        assert_eq!(entries(&[Up]), "1 entry");
+        assert_eq!(entries(&[Up, Degraded, Down]), "3 entries, 1 down");
+        assert_eq!(entries(&[Maintenance]), "1 entry, 1 under maintenance");
+    }
+}

@@ -1,0 +1,222 @@
+//! The form for creating and editing a status page.
+
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use vigilmon_api::api;
+use vigilmon_api::api::status_page::{create, update, validate_create, validate_update};
+use vigilmon_api::api::{Editor, Resources, Viewer};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::keys::STATUS_PAGE;
+use vigilmon_proto::v1;
+
+use super::{LIST, path};
+use crate::pages::fields::{Form, FormValues, Group, Layout, SubmittedForm, look, watched_names};
+use crate::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::{PageResult, Pages, RenderMode, see_other};
+
+/// A new page shows all monitors and heartbeats, unless there are more than this.
+const PROPOSED_MAX: usize = 20;
+/// The field that lists the page's entries.
+const ENTRIES: &str = "monitors";
+const PASSWORD: &str = "password";
+
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            fields: &[
+                look("title", "Title").like("Acme").short().hint("Shown at the top of the page."),
+                look("name", "URL slug")
+                    .like("acme")
+                    .derived_from("title")
+                    .short()
+                    .hint("Lowercase letters (a-z), digits and hyphens."),
+                look(ENTRIES, "Entries")
+                    .like("my-site=Website")
+                    .watched()
+                    .hint(
+                        "One monitor or heartbeat per line. Use my-api=Public API to set a display name, or \
+                         Core/my-api to put it in a group.",
+                    ),
+            ],
+        },
+        Group {
+            title: "Appearance and language",
+            fields: &[
+                look("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
+                look("accent", "Accent color")
+                    .like("#1f5f8b")
+                    .colour()
+                    .hint("Background color of the header. The title is white."),
+                look("language", "Language")
+                    .option_labels(&[
+                        ("en", "English"),
+                        ("de", "Deutsch"),
+                        ("fr", "Français"),
+                        ("es", "Español"),
+                        ("zh", "中文"),
+                    ])
+                    .hint("Language of the page's built-in text."),
+            ],
+        },
+        Group {
+            title: "Password protection",
+            fields: &[look(PASSWORD, "Password")
+                .password()
+                .hint("Visitors must enter it to view the page, its feed and its badges. Without one, the page is public.")],
+        },
+        Group {
+            title: "Email subscriptions",
+            fields: &[
+                look("subscriptions", "Let visitors subscribe")
+                    .hint("Subscribers receive posts, maintenance announcements and outages. Requires an SMTP server."),
+                look("notify_after", "Notify after")
+                    .hint("How long an outage must last before subscribers are notified, from 0s to 24h."),
+            ],
+        },
+        Group {
+            title: "Advanced",
+            fields: &[look("host", "Custom domain")
+                .like("status.example.com")
+                .hint("This hostname serves only the status page, not the dashboard.")],
+        },
+    ],
+};
+
+/// The form for a new page, prefilled with the monitors and heartbeats.
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
+    let proposal = proposal(&ctx.resources());
+    form_request(&pages, &ctx, render_mode, None).prefilled_response(&proposal)
+}
+
+fn proposal(directory: &Resources) -> FormValues {
+    let mut values = FormValues::default();
+    let names: Vec<String> = watched_names(directory).take(PROPOSED_MAX + 1).collect();
+    if names.len() <= PROPOSED_MAX {
+        values.set_lines(ENTRIES, names);
+    }
+    values
+}
+
+/// Creates a status page.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
+}
+
+/// The form, filled with the stored settings.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    Ok(form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).initial_response())
+}
+
+/// Updates a status page, unless it was changed concurrently.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
+}
+
+/// The form of a new page, or of a stored one.
+fn form_request<'a>(
+    pages: &'a Pages,
+    ctx: &'a Editor,
+    render_mode: RenderMode,
+    edited: Option<Stored<v1::StatusPage>>,
+) -> FormRequest<'a, v1::StatusPage> {
+    FormRequest {
+        pages,
+        ctx,
+        render_mode,
+        here: "status-pages",
+        list: Link::to(LIST, "Status pages"),
+        can_try: false,
+        load,
+        form: Form {
+            table: &STATUS_PAGE,
+            kind: "",
+            layout: &LAYOUT,
+        },
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
+                heading: "New status page",
+                form: "/new/status-page".to_owned(),
+                kinds: Vec::new(),
+                like: None,
+            },
+        },
+    }
+}
+
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::StatusPage>> {
+    let page = &ctx.status_page(reference)?.page;
+    Ok(Stored {
+        id: page.id.to_string(),
+        name: page.slug.to_string(),
+        message: api::status_page::to_wire(ctx, page),
+        version: page.version,
+        page: path(page.id),
+        form: format!("{}/edit", path(page.id)),
+    })
+}
+
+async fn handle_form(
+    form_request: FormRequest<'_, v1::StatusPage>,
+    mut values: FormValues,
+) -> PageResult {
+    let mut problems = Problems::none();
+    let is_private = matches!(&form_request.mode, FormMode::Edited(stored) if !stored.message.password().is_empty());
+    let password = values.resolve_password(PASSWORD, is_private, &mut problems);
+    if let Some(response) = form_request.skip_untouched(&values) {
+        return Ok(response);
+    }
+    let page = v1::StatusPage {
+        password: Some(password),
+        ..form_request
+            .read(&values, &mut problems)
+            .with_explicit_subscriptions()
+    };
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &page);
+    }
+    let named = v1::StatusPage {
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
+        ..page.clone()
+    };
+    let (ctx, status_page) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
+        let request = request!(UpdateStatusPageRequest { r#ref, status_page });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateStatusPageRequest { status_page });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => form_request.refused(values, &page, error),
+    }
+}

@@ -1,0 +1,271 @@
+//! Renders the Atom feed and the JSON summary of a status page.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use askama::Template;
+use serde::Serialize;
+use vigilmon_api::api::access::status_page::PublicPage;
+use vigilmon_api::texts::{Texts, utc};
+use vigilmon_api::token;
+use vigilmon_common::id::StatusPageId;
+use vigilmon_common::maintenance::PublicWindow;
+use vigilmon_common::status_page::Post;
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
+
+use super::document::Document;
+use super::view::{Entry, View};
+
+/// The maximum number of feed entries.
+const ITEMS_MAX: usize = 100;
+/// Characters of a post that are repeated in the title of its entry.
+const TITLE_MAX: usize = 200;
+
+#[derive(Template)]
+#[template(path = "status/feed.xml", escape = "html")]
+struct Feed<'a> {
+    lang: &'static str,
+    id: String,
+    url: &'a str,
+    own: String,
+    title: &'a str,
+    updated: String,
+    items: Vec<Item>,
+}
+
+/// One update. Its content is not revised by later updates, because many readers only show new IDs.
+struct Item {
+    at: Time,
+    id: String,
+    title: String,
+    text: String,
+}
+
+/// Posts, the start and end of each outage, and the announcement and end of each maintenance window,
+/// newest first.
+pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Document> {
+    let page = &public.page;
+    let texts = Texts::of(page.language);
+    let posts = public
+        .posts
+        .iter()
+        .map(|post| of_post(post, texts, page.id));
+    // A monitor that is listed twice would otherwise produce duplicate IDs.
+    let mut seen = HashSet::new();
+    let outages = view
+        .entries
+        .iter()
+        .filter(|entry| seen.insert(entry.watched))
+        .flat_map(|entry| of_entry(entry, texts, page.id));
+    let mut items: Vec<Item> = outages.chain(posts).collect();
+    items.extend(of_windows(view, texts, page.id));
+    // The sort is stable, so the later of two updates in the same millisecond comes first.
+    items.sort_by_key(|item| item.at);
+    items.reverse();
+    items.truncate(ITEMS_MAX);
+    let newest = items.first().map_or(page.created_at, |item| item.at);
+    let feed = Feed {
+        lang: page.language.as_str(),
+        id: format!("urn:uuid:{}", page.id),
+        url,
+        own: join_url(url, "feed.atom"),
+        title: &page.title,
+        updated: newest.to_rfc3339(),
+        items,
+    };
+    let kind = "application/atom+xml; charset=utf-8";
+    Some(Document::xml(kind, &feed.render().ok()?))
+}
+
+/// An entry ID that is independent of the page's name and host, because feed readers deduplicate by
+/// it.
+fn id(page: StatusPageId, key: &str) -> String {
+    format!("urn:uuid:{}", uuid(page, key))
+}
+
+fn uuid(page: StatusPageId, key: &str) -> String {
+    let digest = token::digest(&format!("{page} {key}"));
+    let half = std::array::from_fn(|index| digest[index]);
+    StatusPageId::from_digest(half).to_string()
+}
+
+/// Identifies an update about one occurrence of a window. Only its digest is public.
+fn window_update(window: &PublicWindow, event: &str) -> String {
+    let key = window.key;
+    format!(
+        "maintenance {} {} {event}",
+        key.window,
+        key.scheduled_at.as_millis()
+    )
+}
+
+fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+    let item = |window: &PublicWindow, event: &str, at, (title, text)| Item {
+        at,
+        id: id(page, &window_update(window, event)),
+        title,
+        text,
+    };
+    // A window that ended while the view was built is in both lists.
+    let listed = view.windows.iter();
+    let listed = listed.filter(|it| view.completed_windows.iter().all(|done| done.key != it.key));
+    let announced = view.completed_windows.iter().chain(listed);
+    let announced = announced.map(|it| {
+        item(
+            it,
+            "scheduled",
+            it.announced_at,
+            texts.maintenance_scheduled(it),
+        )
+    });
+    let completed = view.completed_windows.iter();
+    let completed =
+        completed.map(|it| item(it, "completed", it.ends_at, texts.maintenance_completed(it)));
+    announced.chain(completed).collect()
+}
+
+fn join_url(url: &str, path: &str) -> String {
+    format!("{}/{path}", url.trim_end_matches('/'))
+}
+
+fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
+    let mut first = post.text.lines().next().unwrap_or_default().to_owned();
+    if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
+        first.replace_range(end.., "…");
+    }
+    Item {
+        at: post.at,
+        id: id(page, &format!("post {}", post.number)),
+        title: format!("{}{}{first}", texts.post(post.status), texts.colon),
+        text: post.text.clone(),
+    }
+}
+
+/// The most recent outage updates of an entry, oldest first. Their IDs contain no name, so they survive
+/// renames.
+fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
+    let periods = &entry.daily.periods;
+    let mut items = Vec::new();
+    let skipped = periods.len().saturating_sub(ITEMS_MAX);
+    for (index, period) in periods.iter().enumerate().skip(skipped) {
+        let item = |event: &str, at, (title, text)| Item {
+            at,
+            id: id(
+                page,
+                &format!("outage {} {} {event}", period.incident, period.number),
+            ),
+            title,
+            text,
+        };
+        let from = period.from;
+        items.push(item(
+            "start",
+            from,
+            texts.outage_started(&entry.label, &utc(from)),
+        ));
+        if let Some(to) = period.to {
+            let length = Span { from, to }.length() + downtime_before(period, &periods[..index]);
+            let update = match period.is_interrupted {
+                true => texts.outage_interrupted(&entry.label, &utc(to), length),
+                false => texts.outage_ended(&entry.label, &utc(to), length),
+            };
+            items.push(item("end", to, update));
+        }
+    }
+    items
+}
+
+/// The length of the earlier parts of an outage that maintenance windows interrupted.
+fn downtime_before(period: &OutagePeriod, earlier: &[OutagePeriod]) -> Duration {
+    let parts = earlier.iter().rev();
+    parts
+        .take_while(|it| it.incident == period.incident && it.is_interrupted)
+        .filter_map(|it| it.to.map(|to| to.since(it.from)))
+        .sum()
+}
+
+#[derive(Serialize)]
+struct Summary<'a> {
+    title: &'a str,
+    status: &'static str,
+    entries: Vec<EntryJson<'a>>,
+    posts: Vec<PostJson<'a>>,
+    maintenance: Vec<WindowJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct WindowJson<'a> {
+    id: String,
+    status: &'static str,
+    starts_at: Time,
+    ends_at: Time,
+    text: &'a str,
+    affected: &'a [String],
+}
+
+#[derive(Serialize)]
+struct EntryJson<'a> {
+    name: &'a str,
+    group: &'a str,
+    status: &'static str,
+    since: Time,
+    uptime_percent: Option<f64>,
+    coverage_percent: Option<f64>,
+}
+
+#[derive(Serialize)]
+struct PostJson<'a> {
+    at: Time,
+    status: &'static str,
+    text: &'a str,
+}
+
+/// The page as JSON.
+pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
+    let texts = Texts::of(public.page.language);
+    let windows = view.windows.iter().map(|window| WindowJson {
+        id: uuid(public.page.id, &window_update(window, "scheduled")),
+        status: match window.starts_at <= view.now {
+            true => "in_progress",
+            false => "scheduled",
+        },
+        starts_at: window.starts_at,
+        ends_at: window.ends_at,
+        text: texts.announcement(window),
+        affected: &window.affected,
+    });
+    let summary = Summary {
+        title: &public.page.title,
+        status: view.status.as_str(),
+        entries: view.entries.iter().map(EntryJson::from).collect(),
+        posts: public.posts.iter().rev().map(PostJson::from).collect(),
+        maintenance: windows.collect(),
+    };
+    let text = serde_json::to_string(&summary).ok()?;
+    Some(Document::new("application/json", text))
+}
+
+impl<'a> From<&'a Entry> for EntryJson<'a> {
+    fn from(entry: &'a Entry) -> Self {
+        let whole = &entry.daily.whole;
+        Self {
+            name: &entry.name,
+            group: &entry.group,
+            status: entry.standing.status.as_str(),
+            since: entry.standing.since,
+            uptime_percent: whole.uptime().map(Percent::as_f64),
+            coverage_percent: whole.coverage().map(Percent::as_f64),
+        }
+    }
+}
+
+impl<'a> From<&'a Post> for PostJson<'a> {
+    fn from(post: &'a Post) -> Self {
+        Self {
+            at: post.at,
+            status: post.status.as_str(),
+            text: &post.text,
+        }
+    }
+}

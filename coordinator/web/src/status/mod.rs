@@ -1,0 +1,298 @@
+//! Routes the requests for status pages and their JSON summary, feed and badges. None of them needs
+//! a script, and only a private page needs a password.
+//!
+//! | Path                             | Content                                             |
+//! |----------------------------------|-----------------------------------------------------|
+//! | `/status/SLUG`                   | The page                                            |
+//! | `…/summary.json`, `…/feed.atom`  | Machine-readable versions                           |
+//! | `…/badge/PUBLIC NAME.svg`        | An entry's status, or its uptime with `?uptime=30d` |
+//! | `…/logo`                         | The logo                                            |
+//! | `…/live`                         | Change events for an open page                      |
+//! | `…/subscribe`                    | The target of the subscription form                 |
+//! | `…/confirm/…`, `…/unsubscribe/…` | The links in emails to subscribers                  |
+//!
+//! A custom domain serves its page at `/`, and nothing else except `/health/live`.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{ConnectInfo, Path, Request, State};
+use axum::http::header::{
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, VARY,
+    X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::{HeaderValue, Method, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
+use vigilmon_api::secret::SecretKey;
+use vigilmon_common::duration;
+use vigilmon_common::status_page::subscriber::LinkPurpose;
+use vigilmon_common::uptime::DAY;
+use vigilmon_runtime::random;
+
+use self::cache::Cache;
+use self::document::Document;
+use self::page::not_found;
+use self::password::PasswordGate;
+use self::view::DAYS;
+use self::visit::{Mount, Visit};
+use super::forwarded_host;
+use crate::forwarded_host::forwarded_hosts;
+use crate::hosts::{Hosts, Peer, host_of, request_host};
+use crate::response::alive;
+
+mod badge;
+mod cache;
+mod cors;
+mod document;
+mod feed;
+pub mod live;
+mod maintenance;
+mod page;
+mod password;
+mod simple_page;
+mod subscribe;
+mod view;
+mod visit;
+
+/// The path prefix of status pages, except on custom domains.
+pub const PATH_PREFIX: &str = "/status/";
+/// The maximum number of event streams across all pages. Further clients poll.
+const STREAMS_MAX: usize = 256;
+
+/// The status pages; cheap to clone.
+#[derive(Clone)]
+pub struct PublicPages(Arc<Inner>);
+
+struct Inner {
+    access: StatusPageAccess,
+    public_url: String,
+    /// The dashboard's host names.
+    hosts: Arc<Hosts>,
+    cache: Cache,
+    gate: PasswordGate,
+    streams: Arc<Semaphore>,
+    stop: CancellationToken,
+}
+
+/// The custom domain that a request is for.
+pub struct CustomDomain {
+    pages: PublicPages,
+    public: Arc<PublicPage>,
+    /// Whether a reverse proxy reported the domain, instead of passing it in `Host`.
+    is_forwarded: bool,
+}
+
+impl CustomDomain {
+    pub async fn respond(self, request: Request, client: IpAddr) -> Response {
+        let path = request.uri().path().trim_start_matches('/');
+        let visit = Visit::new(self.public, Mount::CustomDomain, path, client);
+        let mut response = match visit.path == "health/live" {
+            true => alive().into_response(),
+            false => self.pages.respond(visit, request).await,
+        };
+        if self.is_forwarded {
+            // A shared cache must not serve this response for the dashboard's URL.
+            let headers = HeaderValue::from_static(forwarded_host::HEADERS);
+            response.headers_mut().append(VARY, headers);
+        }
+        response
+    }
+}
+
+impl PublicPages {
+    /// The pages of an engine, served below `public_url`. Sessions of private pages are signed with a
+    /// temporary key, so they end with the process.
+    #[must_use]
+    pub fn new(
+        engine: impl Into<StatusPageAccess>,
+        public_url: &str,
+        hosts: Arc<Hosts>,
+        stop: CancellationToken,
+    ) -> Self {
+        let key = SecretKey::from_bytes(&random::bytes());
+        Self::with_key(engine.into(), key, None, public_url, hosts, stop)
+    }
+
+    /// Like [`Self::new`], with the key that signs sessions and the HTTP server's connection limit.
+    #[doc(hidden)]
+    pub fn with_key(
+        access: StatusPageAccess,
+        key: SecretKey,
+        http_connections: Option<usize>,
+        public_url: &str,
+        hosts: Arc<Hosts>,
+        stop: CancellationToken,
+    ) -> Self {
+        let passwords = access.new_password_access(key, http_connections);
+        Self(Arc::new(Inner {
+            access,
+            public_url: public_url.to_owned(),
+            hosts,
+            cache: Cache::new(),
+            gate: PasswordGate::new(passwords, public_url),
+            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            stop,
+        }))
+    }
+
+    /// The custom domain in a request's `Host` header, or the one that a reverse proxy reported.
+    #[doc(hidden)]
+    pub fn custom_domain<B>(&self, request: &Request<B>) -> Option<CustomDomain> {
+        let direct = request_host(request).and_then(|host| self.page_of_host(host));
+        let is_forwarded = direct.is_none();
+        let public = direct.or_else(|| {
+            forwarded_hosts(request.headers()).find_map(|host| self.page_of_host(host))
+        })?;
+        Some(CustomDomain {
+            pages: self.clone(),
+            public,
+            is_forwarded,
+        })
+    }
+
+    fn page_of_host(&self, host: &str) -> Option<Arc<PublicPage>> {
+        // The public URL may have changed since the page was saved. The dashboard takes precedence.
+        if self.0.hosts.allow(host) {
+            return None;
+        }
+        self.0.access.find_by_host(host_of(host))
+    }
+
+    /// Handles every request for a page or for a path below it.
+    async fn respond(&self, visit: Visit, request: Request) -> Response {
+        // The links in emails and the password form are served without the password.
+        if let Some(link) = LinkPurpose::split_path(&visit.path) {
+            return subscribe::link(&self.0.access, &visit, request.method(), link).await;
+        }
+        let is_private = visit.is_private();
+        let is_post = request.method() == Method::POST;
+        let mut response = match visit.path.as_str() {
+            "" if is_private && is_post => self.0.gate.sign_in(&visit, request).await,
+            _ => self.respond_protected(visit, request).await,
+        };
+        if is_private {
+            let private = HeaderValue::from_static("private");
+            response.headers_mut().insert(CACHE_CONTROL, private);
+        }
+        response
+    }
+
+    /// Handles the paths that require the password if the page has one.
+    async fn respond_protected(&self, mut visit: Visit, request: Request) -> Response {
+        if visit.is_locked {
+            let headers = request.headers();
+            if let Some(rejection) = self.0.gate.reject(&visit, headers).await {
+                return rejection;
+            }
+            visit.is_locked = false;
+        }
+        match visit.path.as_str() {
+            "subscribe" => subscribe::form(&self.0.access, &visit, request).await,
+            _ if visit.is_private() => self.document(&visit, &request),
+            path => cors::apply(request.method(), path, || self.document(&visit, &request)),
+        }
+    }
+
+    fn document(&self, visit: &Visit, request: &Request) -> Response {
+        let (public, path) = (&visit.public, visit.path.as_str());
+        if !matches!(*request.method(), Method::GET | Method::HEAD) {
+            let allowed = [(ALLOW, "GET, HEAD")];
+            return (StatusCode::METHOD_NOT_ALLOWED, allowed).into_response();
+        }
+        let request_headers = request.headers();
+        let now = || self.current(public);
+        let send = |document: Option<&Document>| {
+            document.map(|document| document.respond(request_headers))
+        };
+        let found = match path {
+            "" => send(now().html(visit.mount)),
+            "summary.json" => send(now().summary()),
+            "feed.atom" => send(now().feed(&self.0.public_url)),
+            "logo" => logo(public),
+            "live" => return live::stream(self, public, request.uri()),
+            _ => {
+                let group = parameter(request.uri(), "group");
+                let badge = path.strip_prefix("badge/");
+                let badge = badge.and_then(|name| name.strip_suffix(".svg"));
+                badge.and_then(|name| match badge_days(request.uri()) {
+                    Ok(days) => send(now().badge(name, group.as_deref(), days).as_ref()),
+                    Err(reason) => Some((StatusCode::BAD_REQUEST, reason).into_response()),
+                })
+            }
+        };
+        found.unwrap_or_else(|| not_found(Some((&public.page, &visit.page_link()))))
+    }
+}
+
+/// Parses the optional `?uptime=` parameter as a number of days.
+fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
+    let Some(span) = parameter(uri, "uptime") else {
+        return Ok(None);
+    };
+    let span = duration::parse(&span).ok();
+    let span = span.filter(|span| (DAY..=DAY * DAYS).contains(span));
+    let days = span.and_then(|span| usize::try_from(span.as_secs().div_ceil(DAY.as_secs())).ok());
+    let reason = || format!("uptime: use a duration from 1d to {DAYS}d, such as ?uptime=30d\n");
+    days.map(Some).ok_or_else(reason)
+}
+
+/// The value of a query parameter.
+fn parameter(uri: &Uri, name: &str) -> Option<String> {
+    let query = uri.query().unwrap_or_default().as_bytes();
+    let mut query = url::form_urlencoded::parse(query);
+    let found = query.find(|(key, _)| key == name);
+    found.map(|(_, value)| value.into_owned())
+}
+
+/// All status pages below the dashboard's path.
+pub fn router(pages: PublicPages) -> Router {
+    Router::new()
+        .route("/status/{slug}", any(serve))
+        .route("/status/{slug}/{*path}", any(serve))
+        .route("/status/{slug}/", any(without_slash))
+        .with_state(pages)
+}
+
+async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
+    let path = request.uri().path().trim_start_matches(PATH_PREFIX);
+    let (slug, path) = path.split_once('/').unwrap_or((path, ""));
+    let access = &pages.0.access;
+    let renamed = || access.find(&subscribe::linked_page(path)?.to_string());
+    let Some(public) = access.find(slug).or_else(renamed) else {
+        return cors::apply(request.method(), path, || not_found(None));
+    };
+    let peer = request.extensions().get::<ConnectInfo<Peer>>();
+    let client = peer.map_or(Ipv4Addr::UNSPECIFIED.into(), |ConnectInfo(Peer(ip))| *ip);
+    let visit = Visit::new(public, Mount::Path, path, client);
+    pages.respond(visit, request).await
+}
+
+/// The redirect is relative, so that it works with any base path.
+async fn without_slash(Path(slug): Path<String>) -> Response {
+    let to = HeaderValue::from_str(&format!("../{slug}"));
+    match to {
+        Ok(to) => (StatusCode::PERMANENT_REDIRECT, [(LOCATION, to)]).into_response(),
+        Err(_) => not_found(None),
+    }
+}
+
+/// Serves the logo in a sandbox, so that an SVG cannot run scripts even if opened directly.
+fn logo(public: &PublicPage) -> Option<Response> {
+    let logo = public.page.logo.as_ref()?;
+    let headers = [
+        (CONTENT_TYPE, logo.kind.media_type()),
+        (CACHE_CONTROL, "public, max-age=60"),
+        (
+            CONTENT_SECURITY_POLICY,
+            "default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; sandbox",
+        ),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    let bytes = bytes::Bytes::copy_from_slice(&logo.bytes);
+    Some((headers, bytes).into_response())
+}

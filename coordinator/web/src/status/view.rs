@@ -1,0 +1,68 @@
+//! The language-independent data that a status page shows.
+
+use vigilmon_api::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::maintenance::PublicWindow;
+use vigilmon_common::status_page::{PublicStatus, open_notice};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{DAY, Daily};
+
+/// The number of days shown, including today.
+pub(super) const DAYS: u32 = 90;
+/// Days for which a maintenance window stays in the feed after its end.
+const COMPLETED_DAYS: u32 = 30;
+
+pub(super) struct View {
+    pub(super) now: Time,
+    /// The combined status of the entries.
+    pub(super) measured: PublicStatus,
+    /// The overall status, which also reflects an open notice.
+    pub(super) status: PublicStatus,
+    pub(super) entries: Vec<Entry>,
+    /// The maintenance windows that are in progress or upcoming.
+    pub(super) windows: Vec<PublicWindow>,
+    pub(super) completed_windows: Vec<PublicWindow>,
+}
+
+pub(super) struct Entry {
+    pub(super) watched: MonitorId,
+    pub(super) group: String,
+    pub(super) name: String,
+    /// The name for use outside its group: prefixed with the group if another entry has the same name.
+    pub(super) label: String,
+    pub(super) standing: Standing,
+    pub(super) daily: Daily,
+}
+
+impl View {
+    pub(super) fn of(
+        one: &PublicPage,
+        standing: &[Option<Standing>],
+        windows: Vec<PublicWindow>,
+        access: &StatusPageAccess,
+    ) -> Self {
+        let entries = one.page.entries.iter().zip(standing);
+        let entries = entries.zip(access.daily(one, DAYS));
+        // Omit monitors and heartbeats that were just deleted.
+        let entries = entries.filter_map(|((entry, standing), daily)| {
+            Some(Entry {
+                watched: entry.watched,
+                group: entry.group.clone(),
+                name: entry.name.clone(),
+                label: one.page.label(entry),
+                standing: (*standing)?,
+                daily: daily?,
+            })
+        });
+        let entries: Vec<Entry> = entries.collect();
+        let all: Vec<PublicStatus> = entries.iter().map(|one| one.standing.status).collect();
+        Self {
+            now: access.clock().now(),
+            measured: PublicStatus::of_all(&all, false),
+            status: PublicStatus::of_all(&all, open_notice(&one.posts).is_some()),
+            entries,
+            windows,
+            completed_windows: access.completed_windows(one, DAY * COMPLETED_DAYS),
+        }
+    }
+}

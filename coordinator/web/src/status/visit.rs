@@ -1,0 +1,63 @@
+//! A request for a status page or for a path below it.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use vigilmon_api::api::access::status_page::PublicPage;
+
+/// Where a page is served.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Mount {
+    /// At `/status/SLUG`.
+    Path,
+    /// At `/` of its custom domain.
+    CustomDomain,
+}
+
+pub(super) struct Visit {
+    pub(super) public: Arc<PublicPage>,
+    pub(super) mount: Mount,
+    /// The requested path, relative to the page. Empty for the page itself.
+    pub(super) path: String,
+    /// The peer of the connection, which may be a reverse proxy.
+    pub(super) client: IpAddr,
+    /// Whether the page is private and the request has not passed the password check.
+    pub(super) is_locked: bool,
+}
+
+impl Visit {
+    pub(super) fn new(public: Arc<PublicPage>, mount: Mount, path: &str, client: IpAddr) -> Self {
+        Self {
+            is_locked: public.page.password.is_some(),
+            public,
+            mount,
+            path: path.to_owned(),
+            client,
+        }
+    }
+
+    pub(super) fn is_private(&self) -> bool {
+        self.public.page.password.is_some()
+    }
+
+    /// The URL of the page, relative to the requested one.
+    pub(super) fn page_link(&self) -> String {
+        let up = "../".repeat(self.path.matches('/').count());
+        let slug = &self.public.page.slug;
+        match self.mount {
+            Mount::Path if self.path.is_empty() => slug.to_string(),
+            Mount::Path => format!("{up}../{slug}"),
+            Mount::CustomDomain => format!("{up}./"),
+        }
+    }
+
+    /// The URL of a path below the page, relative to the requested one.
+    pub(super) fn link(&self, path: &str) -> String {
+        format!("{}/{path}", self.page_link().trim_end_matches('/'))
+    }
+
+    /// Whether the request is for the summary, the feed or a badge.
+    pub(super) fn is_for_machines(&self) -> bool {
+        super::cors::is_machine_readable(&self.path)
+    }
+}
