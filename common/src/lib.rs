@@ -4,27 +4,24 @@
 //! daemons provide the sockets, files and timers. ARCHITECTURE.md lists the directories.
 #![deny(clippy::wildcard_enum_match_arm)]
 
-pub mod account;
-pub mod cluster;
+mod access;
 pub mod decide;
 pub mod fleet;
 pub mod heartbeat;
+mod history;
 pub mod incident;
 pub mod maintenance;
 pub mod notify;
-pub mod oidc;
-pub mod project;
-pub mod recent_history;
+mod operations;
 pub mod references;
-pub mod response_times;
-pub mod sign_in;
 pub mod silence;
 pub mod simulation;
 pub mod status_page;
-pub mod storage;
-pub mod uptime;
 pub mod warning;
-pub mod web_session;
+
+pub use access::{account, oidc, project, sign_in, web_session};
+pub use history::{recent_history, response_times, uptime};
+pub use operations::{cluster, storage};
 
 pub use vigilmon_model::{
     address, annotations, assertion, certificate, csv, dependency, difference, duration,

@@ -76,7 +76,10 @@ const FORBIDDEN_IMPORTS: &[(&str, &str, &str)] = &[
 /// Storage engines, each of which only one file may use.
 const ENGINES: &[&str] = &["sled", "fjall", "tokio_postgres"];
 /// The agent uses the PostgreSQL client to log in to a target, not for storage.
-const POSTGRES_CHECK: (&str, &str) = ("tokio_postgres", "probe-agent/src/check/sql/postgres.rs");
+const POSTGRES_CHECK: (&str, &str) = (
+    "tokio_postgres",
+    "probe-agent/src/check/protocols/sql/postgres.rs",
+);
 
 #[test]
 fn packages_have_only_allowed_workspace_dependencies() {

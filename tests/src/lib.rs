@@ -7,47 +7,25 @@
 //!
 //! The harness fails by panicking with a message that states what was expected.
 
-pub mod agent;
-pub mod application;
 pub mod authenticator;
 pub mod authority;
 pub mod background;
-pub mod blackbox;
 pub mod browser;
-pub mod cli;
-pub mod cluster;
-pub mod command_line;
-pub mod crowd;
-pub mod database;
-pub mod discord;
 pub mod disk;
-pub mod dnsmasq;
 pub mod docs;
-pub mod dovecot;
-pub mod health;
-pub mod mail;
-pub mod mariadb;
-pub mod mosquitto;
+mod mocks;
 pub mod namespaces;
 pub mod network;
-pub mod nginx;
-pub mod oidc;
 pub mod ports;
-pub mod postgres;
 pub mod process;
+mod product;
 pub mod programs;
-pub mod proxies;
-pub mod rdap;
-pub mod receiver;
-pub mod redis;
-pub mod rest;
-pub mod services;
-pub mod slack;
-pub mod sshd;
-pub mod synapse;
-pub mod target;
-pub mod tls_server;
-pub mod up;
-pub mod visitor;
+mod servers;
 pub mod wait;
-pub mod websocket;
+
+pub use mocks::{discord, health, rdap, receiver, services, slack, target, tls_server, websocket};
+pub use product::{agent, cli, cluster, command_line, crowd, rest, up, visitor};
+pub use servers::{
+    application, blackbox, database, dnsmasq, dovecot, mail, mariadb, mosquitto, nginx, oidc,
+    postgres, proxies, redis, sshd, synapse,
+};

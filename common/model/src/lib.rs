@@ -4,39 +4,21 @@
 //! This crate is internal. Its released items are re-exported by `vigilmon_common`.
 #![deny(clippy::wildcard_enum_match_arm)]
 
-pub mod address;
-pub mod annotations;
 pub mod assertion;
-pub mod certificate;
-pub mod csv;
-pub mod dependency;
-pub mod difference;
-pub mod duration;
-pub mod exposition;
-pub mod form_data;
-pub mod id;
-pub mod identity;
-pub mod join_token;
+mod formats;
 pub mod monitor;
-pub mod name;
-pub mod outcome;
-pub mod percent;
-pub mod plural;
-pub mod problem;
-pub mod proxy;
-pub mod public_url;
-pub mod quorum;
-pub mod rate_limit;
-pub mod rdap;
-pub mod redact;
-pub mod result;
-pub mod scalar;
+mod network;
+mod primitives;
+mod results;
 pub mod schedule;
-pub mod server_names;
 pub mod session;
-pub mod shell;
-pub mod text;
-pub mod time;
-pub mod time_input;
-pub mod trace;
-pub mod vote;
+mod settings;
+
+pub use formats::{
+    csv, difference, exposition, form_data, percent, plural, redact, scalar, shell, text,
+    time_input,
+};
+pub use network::{address, certificate, join_token, proxy, public_url, rdap, server_names};
+pub use primitives::{duration, id, identity, name, problem, rate_limit, time};
+pub use results::{outcome, result, trace, vote};
+pub use settings::{annotations, dependency, quorum};

@@ -15,7 +15,8 @@ use vigilmon_model::outcome::ReasonCode;
 pub(super) use self::session::Session;
 pub(super) use self::stream::Stream;
 use super::failure::Failure;
-use super::{Checker, pause, tls};
+use super::{Checker, pause};
+use crate::check::transport::tls;
 use crate::probe::Checked;
 
 /// The default for [`Target::read_limit`].

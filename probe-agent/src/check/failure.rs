@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::trace::address_text;
 
-use super::tls;
+use crate::check::transport::tls;
 
 /// Why a check ended without a response to evaluate.
 #[derive(Clone, Debug, Eq, PartialEq)]

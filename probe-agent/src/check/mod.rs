@@ -41,40 +41,18 @@
 //! | [`pause`] | Detection of process stalls during a check |
 //! | [`failure`] | Classification of I/O errors |
 
-mod body;
-mod connect;
-mod cookies;
-mod dns;
-mod domain;
 mod driver;
-mod exchange;
-mod exchange_error;
 mod failure;
-mod grpc;
-mod http;
-mod http1;
-mod mail;
-mod mqtt;
-mod oauth;
+mod http_client;
 mod pause;
-mod ping;
 mod protocol;
-mod proxy;
-mod redirect;
-mod redis;
+mod protocols;
 pub mod references;
-mod request;
-mod resolve;
-mod sockets;
-mod sql;
-mod ssh;
-mod status_hint;
-mod tcp;
-mod text;
-mod tls;
 mod trace;
-mod udp;
-mod websocket;
+mod transport;
+
+use http_client::exchange;
+use protocols::{dns, domain, http, ping, websocket};
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,10 +65,10 @@ use vigilmon_model::name::Region;
 use vigilmon_model::schedule::CheckSpec;
 use vigilmon_runtime::clock::SystemClock;
 
-use self::domain::Rdap;
-use self::ping::Sockets;
-use self::resolve::Resolver;
-use self::tls::Tls;
+use self::protocols::domain::Rdap;
+use self::protocols::ping::Sockets;
+use self::transport::resolve::Resolver;
+use self::transport::tls::Tls;
 use crate::probe::{Checked, Probe};
 
 /// The configuration of a [`Checker`].

@@ -19,7 +19,7 @@ use vigilmon_runtime::clock::Stopwatch;
 
 use super::failure::Failure;
 use super::pause::RunResult;
-use super::tls;
+use crate::check::transport::tls;
 use crate::probe::Checked;
 
 /// The timings and observations of a check. After a redirect, they describe the last hop.

@@ -10,8 +10,8 @@ use vigilmon_api::api::access::ack::InvalidLink;
 use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::public_url::BasePath;
 
-use super::format::HtmlTime;
 use super::{PageError, Pages, error_page, plain_error};
+use crate::pages::components::format::HtmlTime;
 
 #[derive(Template)]
 #[template(path = "pages/ack.html")]

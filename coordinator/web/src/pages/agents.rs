@@ -16,8 +16,8 @@ use vigilmon_proto::{convert, v1};
 
 use self::condition::{AgentState, Problem, Quarantines};
 use self::revoke::{Confirmation, RegionUse};
-use super::format::HtmlTime;
 use super::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::components::format::HtmlTime;
 
 pub(super) mod add;
 mod condition;

@@ -18,14 +18,16 @@ use vigilmon_common::heartbeat::{
 use vigilmon_common::time::Time;
 
 use self::pings::PingRow;
-use super::dependencies::Dependencies;
-use super::format::{HtmlTime, format_run_time};
 use super::heartbeats::StatusReason;
 use super::incidents::IncidentRow;
-use super::phases::Bars;
-use super::silences::Silences;
-use super::uptime::{self, Figure};
-use super::{Frame, PageResult, Pages, RenderMode, schedule};
+use super::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::alerts::silences::Silences;
+use crate::pages::components::dependencies::Dependencies;
+use crate::pages::components::format::{HtmlTime, format_run_time};
+use crate::pages::components::phases::Bars;
+use crate::pages::components::schedule;
+use crate::pages::components::uptime;
+use crate::pages::components::uptime::Figure;
 
 pub(super) mod actions;
 pub(super) mod form;

@@ -11,11 +11,14 @@ use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::plural::counted;
 
-use super::format::HtmlTime;
-use super::list::{Candidate, Filter, ListConfig, ListControls, Selected, count_phrase, listed};
-use super::params::Params;
-use super::silences::Silences;
-use super::{Frame, PageResult, Pages, RenderMode, schedule, uptime};
+use super::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::alerts::silences::Silences;
+use crate::pages::components::format::HtmlTime;
+use crate::pages::components::list::{
+    Candidate, Filter, ListConfig, ListControls, Selected, count_phrase, listed,
+};
+use crate::pages::components::params::Params;
+use crate::pages::components::{schedule, uptime};
 
 const STATUSES: [&str; HeartbeatStatus::ALL.len()] = ["down", "late", "new", "up", "paused"];
 static LIST: ListConfig = ListConfig {

@@ -21,13 +21,14 @@ use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
-use super::dependencies::RelatedOutages;
-use super::format::{HtmlTime, format_duration, vote};
 use super::incidents::{span, what};
 use super::{
-    Frame, PageResult, Pages, RenderMode, error_page, heartbeats, monitor, schedule, see_other,
-    unknown, unprocessable,
+    Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
+use crate::pages::components::dependencies::RelatedOutages;
+use crate::pages::components::format::{HtmlTime, format_duration, vote};
+use crate::pages::components::schedule;
+use crate::pages::monitors::monitor;
 
 mod comparison;
 

@@ -15,11 +15,11 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
-use super::filter_form::{FilterErrors, suggested_names};
-use super::format::{HtmlTime, format_duration};
-use super::params::Params;
-use super::uptime::PERIOD_LABELS as PERIOD_NAMES;
 use super::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::components::format::{HtmlTime, format_duration};
+use crate::pages::components::params::Params;
+use crate::pages::components::uptime::PERIOD_LABELS as PERIOD_NAMES;
+use crate::pages::forms::filter_form::{FilterErrors, suggested_names};
 
 mod view;
 

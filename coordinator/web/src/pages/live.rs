@@ -19,8 +19,8 @@ use vigilmon_api::api::{StreamPermit, Viewer};
 use vigilmon_common::decide::Status;
 use vigilmon_common::project::Project;
 
-use super::guard::{select, user};
 use super::{Pages, heartbeats, plain_error};
+use crate::pages::auth::guard::{select, user};
 use crate::response::UNBUFFERED;
 
 /// The maximum number of concurrent streams. Further pages must be reloaded manually.

@@ -43,50 +43,30 @@ macro_rules! request {
     };
 }
 
-mod account;
 mod ack;
 mod agents;
+mod alerts;
 mod assets;
-mod bulk;
-mod channels;
-mod check;
-mod code_spans;
-pub(crate) mod cookie;
-mod dependencies;
+pub(crate) mod auth;
+mod components;
 mod favicon;
-mod fields;
-mod filter_form;
-mod first_steps;
-mod form_page;
-mod format;
-mod guard;
+mod forms;
 mod heartbeat;
 mod heartbeats;
-mod history_bar;
 mod incident;
 mod incidents;
-mod list;
 mod live;
-mod monitor;
+mod monitors;
 mod not_found;
-mod oidc;
-mod overview;
-mod params;
-mod phases;
 mod project_path;
 mod reports;
-mod response_times;
 pub mod routes;
-mod routing;
-mod schedule;
 mod settings;
-mod sign_in;
-mod silences;
 mod status_pages;
-mod switcher;
-mod system_incidents;
-mod uptime;
-mod wall;
+
+use auth::{account, guard, oidc, sign_in};
+use components::{response_times, switcher};
+use forms::fields;
 
 /// The header that requests only a page's main part.
 const PART_HEADER: &str = "x-vigilmon-part";
@@ -513,21 +493,19 @@ mod tests {
     fn no_path_in_a_page_forgets_that_of_the_public_url() {
         let package = Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut found = Vec::new();
-        for folder in [
-            "templates/pages",
-            "templates/pages/account",
-            "templates/pages/agents",
-            "templates/pages/settings",
-            "assets",
-            "assets/status",
-        ] {
-            let all = fs::read_dir(package.join(folder)).unwrap();
-            let paths = all.map(|one| one.unwrap().path());
-            for path in paths.filter(|path| path.is_file()) {
-                let text = fs::read_to_string(&path).unwrap();
-                let lines = text.lines().filter(|line| leaves_the_base(line));
-                found.extend(lines.map(|line| format!("{}: {line}", path.display())));
+        let mut pending = vec![package.join("templates/pages"), package.join("assets")];
+        while let Some(path) = pending.pop() {
+            if path.is_dir() {
+                pending.extend(
+                    fs::read_dir(path)
+                        .unwrap()
+                        .map(|entry| entry.unwrap().path()),
+                );
+                continue;
             }
+            let text = fs::read_to_string(&path).unwrap();
+            let lines = text.lines().filter(|line| leaves_the_base(line));
+            found.extend(lines.map(|line| format!("{}: {line}", path.display())));
         }
         assert!(
             found.is_empty(),

@@ -8,7 +8,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 
 use super::project_path::{self, LeavesProject};
 use super::routes::PROJECT_PAGES;
-use super::{Pages, assets, error_page, guard};
+use super::{Pages, assets, error_page};
+use crate::pages::auth::guard;
 
 /// The pages outside of [`PROJECT_PAGES`] whose URLs people type.
 const GLOBAL_PAGES: [&str; 2] = ["/account", "/sign-in"];

@@ -1,7 +1,7 @@
 //! Serves the pages of a project under `/projects/NAME`.
 //!
 //! The prefix is removed from the request and added to redirects and error pages, so handlers work
-//! with unprefixed paths. Access to the project is checked in [`guard`](super::guard).
+//! with unprefixed paths. Access to the project is checked in [`guard`](crate::pages::auth::guard).
 
 use axum::Router;
 use axum::extract::{Request, State};

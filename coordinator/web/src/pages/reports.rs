@@ -19,12 +19,12 @@ use vigilmon_common::uptime::report::{Month, RETENTION, Totals, worst_first};
 use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
-use super::filter_form::{FilterErrors, parse_labels};
-use super::format::{HtmlTime, format_duration};
-use super::list::{LONG_PAGE, Pager, Window, contains};
-use super::params::{Params, link};
-use super::uptime::maintenance;
 use super::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
+use crate::pages::components::format::{HtmlTime, format_duration};
+use crate::pages::components::list::{LONG_PAGE, Pager, Window, contains};
+use crate::pages::components::params::{Params, link};
+use crate::pages::components::uptime::maintenance;
+use crate::pages::forms::filter_form::{FilterErrors, parse_labels};
 
 const PATH: &str = "/reports/uptime";
 /// With more monitors and heartbeats, live updates recalculate the report at most once a minute.

@@ -7,11 +7,14 @@ use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{MethodFilter, MethodRouter, on};
 
-use super::form_page::FORM_MAX;
 use super::{
-    Pages, agents, bulk, channels, check, heartbeat, heartbeats, incident, incidents, live,
-    monitor, overview, reports, routing, settings, silences, status_pages, switcher, wall,
+    Pages, agents, heartbeat, heartbeats, incident, incidents, live, reports, settings,
+    status_pages,
 };
+use crate::pages::alerts::{channels, routing, silences};
+use crate::pages::components::switcher;
+use crate::pages::forms::form_page::FORM_MAX;
+use crate::pages::monitors::{bulk, check, monitor, overview, wall};
 
 /// A row of [`PROJECT_PAGES`].
 pub struct Page {

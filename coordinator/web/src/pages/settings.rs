@@ -8,8 +8,8 @@ use vigilmon_common::account::MemberRole;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::v1;
 
-use super::fields::format_problem;
 use super::see_other;
+use crate::pages::forms::fields::format_problem;
 
 pub(super) mod audit;
 pub(super) mod diagnostics;

@@ -18,7 +18,7 @@ use vigilmon_common::public_url::BasePath;
 use super::PATH_PREFIX;
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
 use super::visit::{Mount, Visit};
-use crate::pages::cookie;
+use crate::pages::auth::cookie;
 
 /// The name of the form's field.
 const FIELD: &str = "password";

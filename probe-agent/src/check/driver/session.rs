@@ -15,11 +15,12 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 
 use super::Target;
 use super::stream::{self, End, Stream, Transport};
+use crate::check::Checker;
 use crate::check::failure::Failure;
 use crate::check::protocol::{self, Protocol};
-use crate::check::tls::{Peer, STARTTLS_HINT};
 use crate::check::trace::{Phase, Trace};
-use crate::check::{Checker, connect};
+use crate::check::transport::connect;
+use crate::check::transport::tls::{Peer, STARTTLS_HINT};
 
 /// The minimum free space in the buffer for one read.
 const READ_SIZE: usize = 4 * 1024;

@@ -6,8 +6,8 @@ use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::result::EXCERPT_MAX;
 
-use super::super::exchange::BODY_MAX;
 use super::support::*;
+use crate::check::http_client::exchange::BODY_MAX;
 
 fn gzip(body: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());

@@ -16,7 +16,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{AMPLE, checker, checker_of, down, ours};
 use crate::check::Checker;
-use crate::check::resolve::tests::resolver_of;
+use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::{Checked, Probe};
 
 /// How a question came.

@@ -19,7 +19,7 @@ use super::support::{
     AMPLE, answer_by, checker, header_of, ok, ours, read_request, response, serve, spec_of,
 };
 use crate::check::Checker;
-use crate::check::domain::Rdap;
+use crate::check::protocols::domain::Rdap;
 use crate::probe::{Checked, Probe};
 
 const FUTURE: &str = "2199-01-01T00:00:00Z";

@@ -13,7 +13,7 @@ use vigilmon_model::schedule::CheckSpec;
 
 use super::support::{AMPLE, checker, ours, spec, spec_of};
 use crate::check::Checker;
-use crate::check::resolve::tests::resolver_of;
+use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::Probe;
 
 #[tokio::test]

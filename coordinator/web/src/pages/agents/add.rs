@@ -16,9 +16,9 @@ use vigilmon_proto::v1;
 
 use super::{AgentToken, HERE, example_region};
 use crate::hosts::host_of;
-use crate::pages::code_spans::CodeSpans;
-use crate::pages::form_page::field_problems;
-use crate::pages::params::Params;
+use crate::pages::components::code_spans::CodeSpans;
+use crate::pages::components::params::Params;
+use crate::pages::forms::form_page::field_problems;
 use crate::pages::settings::FormErrors;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 

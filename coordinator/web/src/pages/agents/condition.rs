@@ -10,7 +10,7 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 
-use crate::pages::code_spans::CodeSpans;
+use crate::pages::components::code_spans::CodeSpans;
 
 /// The most monitors that are listed for an agent that cannot check them.
 const REJECTED_MAX: usize = 5;

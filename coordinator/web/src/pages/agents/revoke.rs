@@ -8,7 +8,7 @@ use vigilmon_api::api::{Admin, AgentView};
 use vigilmon_common::plural::counted;
 
 use super::AgentToken;
-use crate::pages::code_spans::CodeSpans;
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::{PageResult, see_other};
 
 /// The label of the tokens that `vigilmon up` creates for its own agents. When it starts, it replaces

@@ -11,8 +11,8 @@ use vigilmon_common::duration;
 use vigilmon_common::heartbeat::PingToken;
 
 use super::super::heartbeats::path;
-use super::super::silences::silence_for_an_hour;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
+use crate::pages::alerts::silences::silence_for_an_hour;
 
 /// The fields of the page's action forms.
 #[derive(Deserialize)]

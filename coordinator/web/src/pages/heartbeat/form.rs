@@ -12,13 +12,13 @@ use vigilmon_proto::keys::HEARTBEAT;
 use vigilmon_proto::v1;
 
 use super::given::{read, select_schedule};
-use crate::pages::fields::{
+use crate::pages::forms::fields::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
     look,
 };
-use crate::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::heartbeats::path;
-use crate::pages::monitor::form::{HEARTBEAT_PATH, kinds};
+use crate::pages::monitors::monitor::form::{HEARTBEAT_PATH, kinds};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
 const RENAME_HINT: &str =

@@ -8,7 +8,7 @@ use vigilmon_proto::convert;
 use vigilmon_proto::v1::HeartbeatSpec;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
-use crate::pages::fields::{Form, FormValues};
+use crate::pages::forms::fields::{Form, FormValues};
 
 /// Replaces a missing or invalid interval, so that the other fields can still be validated.
 const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);

@@ -11,10 +11,10 @@ use vigilmon_api::api::Viewer;
 use vigilmon_common::heartbeat::{Mark, OpenRun, Ping, Signal};
 use vigilmon_common::plural::counted;
 
-use super::super::format::{HtmlTime, format_run_time};
 use super::super::heartbeats::path;
-use super::super::phases::{BarValue, Bars, share, utc};
 use super::super::{PageResult, Pages, error_page};
+use crate::pages::components::format::{HtmlTime, format_run_time};
+use crate::pages::components::phases::{BarValue, Bars, share, utc};
 
 /// How many characters from the end of a body the page shows. A link leads to the whole body.
 const EXCERPT_CHARS: usize = 2000;

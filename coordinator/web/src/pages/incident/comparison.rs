@@ -4,7 +4,7 @@ use vigilmon_api::api::Resources;
 use vigilmon_common::incident::comparison::{Comparison, Row};
 use vigilmon_common::name::Region;
 
-use crate::pages::format::HtmlTime;
+use crate::pages::components::format::HtmlTime;
 
 pub(super) struct ComparisonTable {
     pub(super) comparison: Comparison,

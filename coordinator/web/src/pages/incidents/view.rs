@@ -13,8 +13,8 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::IncidentStatus::{Acknowledged, Open, Resolved};
 
-use crate::pages::filter_form::{parse_labels, watched_name};
-use crate::pages::params::{Params, link};
+use crate::pages::components::params::{Params, link};
+use crate::pages::forms::filter_form::{parse_labels, watched_name};
 
 /// The values of `state`. As everywhere in the dashboard, an acknowledged incident is still open.
 pub(super) const STATES: [(&str, &[v1::IncidentStatus]); 4] = [

@@ -7,8 +7,8 @@ use vigilmon_api::api::Admin;
 use vigilmon_proto::{convert, v1};
 
 use super::NAV_ITEM;
-use crate::pages::format::HtmlTime;
-use crate::pages::list::{Cursor, Paging};
+use crate::pages::components::format::HtmlTime;
+use crate::pages::components::list::{Cursor, Paging};
 use crate::pages::{Frame, PageResult, Pages, RenderMode};
 
 #[derive(Template)]

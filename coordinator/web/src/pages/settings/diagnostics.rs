@@ -12,9 +12,9 @@ use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::v1::{self, FindingLevel};
 
 use super::NAV_ITEM;
-use crate::pages::code_spans::CodeSpans;
-use crate::pages::form_page::Link;
-use crate::pages::format::HtmlTime;
+use crate::pages::components::code_spans::CodeSpans;
+use crate::pages::components::format::HtmlTime;
+use crate::pages::forms::form_page::Link;
 use crate::pages::{Frame, PageResult, Pages, RenderMode};
 
 #[derive(Template)]

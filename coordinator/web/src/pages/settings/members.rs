@@ -13,9 +13,9 @@ use vigilmon_common::account::Email;
 use vigilmon_proto::v1;
 
 use super::{FormErrors, NAV_ITEM, parse_role, role_name};
-use crate::pages::fields::sentences;
-use crate::pages::form_page::field_problems;
-use crate::pages::list::{Cursor, Paging};
+use crate::pages::components::list::{Cursor, Paging};
+use crate::pages::forms::fields::sentences;
+use crate::pages::forms::form_page::field_problems;
 use crate::pages::project_path::LeavesProject;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 

@@ -14,8 +14,8 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::{convert, v1};
 
 use super::{FormErrors, NAV_ITEM, parse_role, role_name};
-use crate::pages::form_page::{field_problems, submit};
-use crate::pages::format::HtmlTime;
+use crate::pages::components::format::HtmlTime;
+use crate::pages::forms::form_page::{field_problems, submit};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 #[derive(Default, Deserialize)]

@@ -11,8 +11,10 @@ use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
-use crate::pages::fields::{Form, FormValues, Group, Layout, SubmittedForm, look, watched_names};
-use crate::pages::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::forms::fields::{
+    Form, FormValues, Group, Layout, SubmittedForm, look, watched_names,
+};
+use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
 /// A new page shows all monitors and heartbeats, unless there are more than this.

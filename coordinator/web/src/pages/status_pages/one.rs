@@ -16,11 +16,11 @@ use vigilmon_common::status_page::{
 use vigilmon_proto::v1;
 
 use super::{LIST, Row, path};
-use crate::pages::fields::format_problem;
-use crate::pages::form_page::field_problems;
-use crate::pages::format::HtmlTime;
+use crate::pages::components::format::HtmlTime;
+use crate::pages::forms::fields::format_problem;
+use crate::pages::forms::form_page::field_problems;
 use crate::pages::incident::subject_path;
-use crate::pages::monitor::actions::ConfirmationForm;
+use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
 
 /// A monitor or heartbeat on the page.

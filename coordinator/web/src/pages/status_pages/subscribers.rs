@@ -9,8 +9,8 @@ use vigilmon_api::api::{ApiError, Editor, Object};
 use vigilmon_proto::{convert, v1};
 
 use super::path;
-use crate::pages::format::HtmlTime;
-use crate::pages::params::with_query;
+use crate::pages::components::format::HtmlTime;
+use crate::pages::components::params::with_query;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 /// The search text and the page token of the list.

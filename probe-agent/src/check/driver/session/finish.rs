@@ -16,8 +16,8 @@ use super::{READ_SIZE, Session};
 use crate::check::driver::stream::RECORDED_MAX;
 use crate::check::failure::Failure;
 use crate::check::pause::RunResult;
-use crate::check::tls;
 use crate::check::trace::Phase;
+use crate::check::transport::tls;
 use crate::probe::Checked;
 
 /// The maximum time for closing a connection.

@@ -8,7 +8,7 @@ use vigilmon_common::monitor::draft::Known;
 use vigilmon_proto::convert::heartbeat::draft_noting;
 
 use super::*;
-use crate::pages::fields::FormOptions;
+use crate::pages::forms::fields::FormOptions;
 
 type Pairs<'a> = &'a [(&'a str, &'a str)];
 

@@ -1,0 +1,13 @@
+//! Parsing, formatting and redaction of text.
+
+pub mod csv;
+pub mod difference;
+pub mod exposition;
+pub mod form_data;
+pub mod percent;
+pub mod plural;
+pub mod redact;
+pub mod scalar;
+pub mod shell;
+pub mod text;
+pub mod time_input;

@@ -1,0 +1,9 @@
+//! Addresses, proxies, certificates and domain registrations.
+
+pub mod address;
+pub mod certificate;
+pub mod join_token;
+pub mod proxy;
+pub mod public_url;
+pub mod rdap;
+pub mod server_names;

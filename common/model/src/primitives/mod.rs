@@ -1,0 +1,9 @@
+//! IDs, names, times and validation errors.
+
+pub mod duration;
+pub mod id;
+pub mod identity;
+pub mod name;
+pub mod problem;
+pub mod rate_limit;
+pub mod time;

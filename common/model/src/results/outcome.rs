@@ -1,0 +1,355 @@
+//! Check outcomes and their reason codes.
+
+use std::fmt;
+use std::str::FromStr;
+
+/// The outcome of one check.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Outcome {
+    /// The response satisfied all assertions.
+    Up,
+    /// The target is slow or close to expiry. Counts as up.
+    Degraded(Reason),
+    /// The target or the network path to it failed. Counts as a down vote.
+    Down(Reason),
+    /// The agent itself failed: no file descriptors, no local resolver, overload. Never a vote.
+    Inconclusive(Reason),
+}
+
+impl Outcome {
+    /// The outcome without its reason.
+    #[must_use]
+    pub const fn kind(&self) -> OutcomeKind {
+        match self {
+            Self::Up => OutcomeKind::Up,
+            Self::Degraded(_) => OutcomeKind::Degraded,
+            Self::Down(_) => OutcomeKind::Down,
+            Self::Inconclusive(_) => OutcomeKind::Inconclusive,
+        }
+    }
+
+    /// `None` for `Up`.
+    #[must_use]
+    pub const fn reason(&self) -> Option<&Reason> {
+        match self {
+            Self::Up => None,
+            Self::Degraded(reason) | Self::Down(reason) | Self::Inconclusive(reason) => {
+                Some(reason)
+            }
+        }
+    }
+
+    /// Whether the outcome can count as a vote.
+    #[must_use]
+    pub const fn is_conclusive(&self) -> bool {
+        !matches!(self, Self::Inconclusive(_))
+    }
+
+    /// Whether the target failed.
+    #[must_use]
+    pub const fn is_down(&self) -> bool {
+        matches!(self, Self::Down(_))
+    }
+}
+
+/// An [`Outcome`] without its reason, for metrics, tables and JSON.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub enum OutcomeKind {
+    /// See [`Outcome::Up`].
+    Up,
+    /// See [`Outcome::Degraded`].
+    Degraded,
+    /// See [`Outcome::Down`].
+    Down,
+    /// See [`Outcome::Inconclusive`].
+    Inconclusive,
+}
+
+impl OutcomeKind {
+    pub const ALL: [Self; 4] = [Self::Up, Self::Degraded, Self::Down, Self::Inconclusive];
+
+    /// The name in JSON, metrics and tables.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Degraded => "degraded",
+            Self::Down => "down",
+            Self::Inconclusive => "inconclusive",
+        }
+    }
+}
+
+impl fmt::Display for OutcomeKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+/// The maximum length of a reason's text, in bytes. Longer text is truncated.
+pub const REASON_TEXT_MAX: usize = 300;
+
+/// The cause of an outcome, transition or decision: a stable code and a human-readable line.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Reason {
+    pub code: ReasonCode,
+    /// One line, such as `503 Service Unavailable`; carries no secret.
+    pub text: String,
+    /// The HTTP status, where there was one.
+    pub status_code: Option<u16>,
+}
+
+impl Reason {
+    /// Truncates `text` to one line of at most [`REASON_TEXT_MAX`] bytes.
+    #[must_use]
+    pub fn new(code: ReasonCode, text: impl Into<String>) -> Self {
+        let mut text: String = text.into();
+        if let Some(end) = text.find(['\n', '\r']) {
+            text.truncate(end);
+        }
+        if text.len() > REASON_TEXT_MAX {
+            let mut end = REASON_TEXT_MAX - '…'.len_utf8();
+            while !text.is_char_boundary(end) {
+                end -= 1;
+            }
+            text.truncate(end);
+            text.push('…');
+        }
+        Self {
+            code,
+            text,
+            status_code: None,
+        }
+    }
+
+    /// Adds the HTTP status of the response.
+    #[must_use]
+    pub fn with_status(mut self, status: u16) -> Self {
+        self.status_code = Some(status);
+        self
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.text.is_empty() {
+            f.write_str(self.code.as_str())
+        } else {
+            f.write_str(&self.text)
+        }
+    }
+}
+
+macro_rules! reason_codes {
+    ($($(#[$doc:meta])* $variant:ident = $text:literal;)*) => {
+        /// The stable reason codes.
+        #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+        pub enum ReasonCode {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl ReasonCode {
+            /// Every code, in the order of their definition.
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            /// The code as JSON, metrics and logs spell it.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $text,)*
+                }
+            }
+        }
+
+        impl FromStr for ReasonCode {
+            type Err = UnknownReasonCode;
+            fn from_str(text: &str) -> Result<Self, UnknownReasonCode> {
+                match text {
+                    $($text => Ok(Self::$variant),)*
+                    _ => Err(UnknownReasonCode(text.to_owned())),
+                }
+            }
+        }
+    };
+}
+
+/// A reason code that this version does not know.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("reason code `{0}` is unknown to this version")]
+pub struct UnknownReasonCode(String);
+
+reason_codes! {
+    /// The status was not one of those expected.
+    HttpStatus = "http_status";
+    /// A header was not as expected.
+    HttpHeader = "http_header";
+    /// A body assertion failed.
+    HttpBody = "http_body";
+    /// A JSON assertion did not hold.
+    HttpJson = "http_json";
+    /// The body exceeded the read limit, and an assertion failed on the part that was read.
+    HttpBodyTruncated = "http_body_truncated";
+    /// The headers exceeded the read limit.
+    HttpHeadersTooLarge = "http_headers_too_large";
+    /// The response was not valid HTTP.
+    HttpProtocol = "http_protocol";
+    /// Too many redirects, or an invalid one.
+    HttpRedirects = "http_redirects";
+    /// Slower than the monitor's limit.
+    Latency = "latency";
+    /// The timeout passed; the text names the phase.
+    Timeout = "timeout";
+    /// The name does not exist.
+    DnsNxdomain = "dns_nxdomain";
+    /// The name server returned an unexpected response code.
+    DnsRcode = "dns_rcode";
+    /// A record is missing.
+    DnsAnswer = "dns_answer";
+    /// The name could not be resolved.
+    DnsFailure = "dns_failure";
+    /// Packet loss exceeded the limit.
+    PingLoss = "ping_loss";
+    /// The connection was refused.
+    TcpRefused = "tcp_refused";
+    /// The connection was reset.
+    TcpReset = "tcp_reset";
+    /// No route to the address.
+    TcpUnreachable = "tcp_unreachable";
+    /// The server did not send the expected response.
+    TcpExpect = "tcp_expect";
+    /// The gRPC server reported a status other than serving, or none.
+    GrpcStatus = "grpc_status";
+    /// The server rejected the login.
+    AuthFailed = "auth_failed";
+    /// The server does not offer the required TLS upgrade.
+    TlsUnavailable = "tls_unavailable";
+    /// The reply does not have the expected text or value.
+    ReplyMismatch = "reply_mismatch";
+    /// A mail server sent a negative or malformed reply.
+    MailReply = "mail_reply";
+    /// A PostgreSQL server sent an error or a malformed reply.
+    PostgresReply = "postgres_reply";
+    /// A MySQL server sent an error or a malformed reply.
+    MysqlReply = "mysql_reply";
+    /// A Redis server sent an error or a malformed reply.
+    RedisReply = "redis_reply";
+    /// An MQTT broker refused the connection or the subscription, or sent a malformed packet.
+    MqttReply = "mqtt_reply";
+    /// The server sent no SSH identification string.
+    SshHandshake = "ssh_handshake";
+    /// The server did not upgrade the connection to WebSocket.
+    WsHandshake = "ws_handshake";
+    /// The host answered a datagram with ICMP port unreachable.
+    UdpRefused = "udp_refused";
+    /// The OAuth2 token request failed.
+    OauthToken = "oauth_token";
+    /// The proxy is unreachable or rejected the login.
+    ProxyFailed = "proxy_failed";
+    /// The target of an inverted check is up.
+    UnexpectedlyUp = "unexpectedly_up";
+    /// The domain registration has expired or is suspended.
+    DomainExpired = "domain_expired";
+    /// The domain registration expires sooner than `min_validity`.
+    DomainMinValidity = "domain_min_validity";
+    /// The domain registration expires soon.
+    DomainExpiring = "domain_expiring";
+    /// The domain is not registered.
+    DomainNotFound = "domain_not_found";
+    /// The domain's expiration date is not available.
+    DomainUnknown = "domain_unknown";
+    /// The certificate was not issued by a trusted CA.
+    TlsUntrusted = "tls_untrusted";
+    /// The certificate has expired.
+    TlsExpired = "tls_expired";
+    /// The certificate expires sooner than `cert_min_validity`, or there is none.
+    TlsMinValidity = "tls_min_validity";
+    /// The certificate is not valid yet.
+    TlsNotYetValid = "tls_not_yet_valid";
+    /// The certificate is for other names.
+    TlsWrongHost = "tls_wrong_host";
+    /// The TLS handshake failed otherwise.
+    TlsHandshake = "tls_handshake";
+    /// The certificate expires soon.
+    CertificateExpiring = "certificate_expiring";
+    /// The agent's policy denies the address, so it was not checked.
+    AddressDenied = "address_denied";
+    /// No ping came in time.
+    HeartbeatMissed = "heartbeat_missed";
+    /// The job reported a failure.
+    HeartbeatFailed = "heartbeat_failed";
+    /// A run took longer than allowed.
+    HeartbeatOverrun = "heartbeat_overrun";
+    /// The monitor was removed.
+    MonitorRemoved = "monitor_removed";
+    /// The monitor was paused.
+    MonitorPaused = "monitor_paused";
+    /// The agent has no file descriptors left.
+    AgentDescriptors = "agent_descriptors";
+    /// The agent has no route to the target, or its host blocks the connection.
+    AgentRoute = "agent_route";
+    /// The agent's resolver does not answer.
+    AgentResolver = "agent_resolver";
+    /// The agent has no local ports left.
+    AgentPorts = "agent_ports";
+    /// The agent's clock jumped.
+    AgentClock = "agent_clock";
+    /// The agent started the check too late, stalled during it, or ran out of memory.
+    AgentOverload = "agent_overload";
+    /// The agent does not support this check type.
+    AgentCapability = "agent_capability";
+    /// Neither the target nor any of the agent's reference targets responded.
+    AgentBlind = "agent_blind";
+    /// A region with monitors has no agent.
+    RegionLost = "region_lost";
+    /// A region is blind, or sees many monitors down that the others see up.
+    RegionQuarantined = "region_quarantined";
+    /// Monitors lack a verdict though agents are connected.
+    MonitorsUnjudged = "monitors_unjudged";
+    /// A channel fails.
+    ChannelFailing = "channel_failing";
+    /// A store fails.
+    StoreFailing = "store_failing";
+    /// A clock is off.
+    ClockOff = "clock_off";
+    /// Pings were due during coordinator downtime.
+    OwnDowntime = "own_downtime";
+}
+
+impl fmt::Display for ReasonCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reason_codes_round_trip_through_text() {
+        for &code in ReasonCode::ALL {
+            assert_eq!(code.as_str().parse(), Ok(code));
+        }
+        assert!("no_such_code".parse::<ReasonCode>().is_err());
+    }
+
+    #[test]
+    fn every_reason_code_is_documented_once() {
+        let page = include_str!("../../../../docs/reference/reason-codes.md");
+        let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
+        let first_cells = rows.filter_map(|row| row.split(" |").next());
+        let codes = first_cells.flat_map(|cell| cell.split(", "));
+        let mut explained: Vec<&str> = codes.map(|code| code.trim_matches('`')).collect();
+        let mut known: Vec<&str> = ReasonCode::ALL.iter().map(|code| code.as_str()).collect();
+        explained.sort_unstable();
+        known.sort_unstable();
+        assert_eq!(explained, known);
+    }
+
+    #[test]
+    fn a_reason_is_one_bounded_line() {
+        let reason = Reason::new(ReasonCode::HttpBody, format!("{}\nsecond", "ä".repeat(400)));
+        assert!(reason.text.len() <= REASON_TEXT_MAX && !reason.text.contains("second"));
+        assert!(reason.text.ends_with('…'));
+    }
+}

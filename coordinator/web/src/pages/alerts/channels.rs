@@ -1,0 +1,91 @@
+//! The dashboard's list of notification channels.
+
+use std::fmt::Display;
+
+use askama::Template;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_api::api::{Resources, Viewer};
+use vigilmon_common::notify::channel::Channel;
+
+use super::silences::Silences;
+use crate::pages::components::system_incidents::{SystemIncident, SystemIncidents};
+use crate::pages::{Frame, Pages, RenderMode, see_other};
+
+pub(crate) mod form;
+pub(crate) mod one;
+
+/// The path of the channel list.
+const LIST: &str = "/alerts/channels";
+
+/// A channel in a list, and on its own page.
+struct Row {
+    path: String,
+    name: String,
+    kind: &'static str,
+    target: String,
+    fallback: Option<String>,
+    /// The reason that the channel is disabled, if it is.
+    disabled: Option<String>,
+    /// The open incident, if deliveries are failing.
+    failing: Option<SystemIncident>,
+}
+
+impl Row {
+    fn of(channel: &Channel, directory: &Resources, incidents: &SystemIncidents) -> Self {
+        let fallback = channel
+            .fallback
+            .and_then(|id| directory.channels().get(&id));
+        Self {
+            path: path(channel.id),
+            name: channel.name.to_string(),
+            kind: channel.kind.as_str(),
+            target: channel.kind.target(),
+            fallback: fallback.map(|fallback| fallback.name.to_string()),
+            disabled: channel.disabled.clone(),
+            failing: incidents.of_channel(channel.name.as_str()).cloned(),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/alerts/channels.html", blocks = ["main"])]
+struct ChannelsPage {
+    gaps: Vec<String>,
+    frame: Frame,
+    silences: Silences,
+    rows: Vec<Row>,
+}
+
+pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: RenderMode) -> Response {
+    let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
+    let incidents = SystemIncidents::open(&ctx);
+    let routing = ctx.effective_routing();
+    let rows = {
+        let directory = ctx.resources();
+        let mut channels: Vec<&Channel> = routing.channels.values().collect();
+        channels.sort_by(|a, b| a.name.cmp(&b.name));
+        let rows = channels
+            .into_iter()
+            .map(|one| Row::of(one, &directory, &incidents));
+        rows.collect()
+    };
+    let silences = Silences::active(&ctx, None);
+    let gaps = super::routing::gaps(&ctx);
+    let page = ChannelsPage {
+        gaps,
+        frame,
+        silences,
+        rows,
+    };
+    wanted.respond(&page.frame, &page, &page.as_main())
+}
+
+/// The path of a channel's page.
+fn path(id: impl Display) -> String {
+    format!("{LIST}/{id}")
+}
+
+pub(crate) async fn redirect(_: Viewer) -> Response {
+    see_other(LIST)
+}

@@ -1,0 +1,311 @@
+//! The form that creates or edits a channel. A secret URL is shown as `…`, and submitting that
+//! keeps the stored value. A generated signing secret is shown once.
+
+use std::sync::LazyLock;
+
+use askama::Template;
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use vigilmon_api::api;
+use vigilmon_api::api::Editor;
+use vigilmon_api::api::channel::{create, update, validate_create, validate_update};
+use vigilmon_common::notify::SERVICES;
+use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::service::{Category, Service, URL};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::channel::channel_to_wire;
+use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::CHANNEL;
+use vigilmon_proto::v1;
+
+use super::{LIST, path};
+use crate::pages::forms::fields::{
+    FieldLayout, Form, FormValues, Group, Layout, SubmittedForm, look, title,
+};
+use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
+
+const MAIN: &[FieldLayout] = &[
+    look("name", "Name").like("on-call").hint(""),
+    look("slack.url", "Webhook URL")
+        .like("https://hooks.slack.com/services/…")
+        .hint("The URL of a Slack incoming webhook, or of a Slack-compatible service."),
+    look("discord.url", "Webhook URL")
+        .like("https://discord.com/api/webhooks/…")
+        .hint("In Discord: Edit Channel > Integrations > Webhooks > Copy Webhook URL."),
+    look("webhook.url", "URL")
+        .like("https://example.com/hooks/vigilmon")
+        .hint("Notifications are POST requests with a Standard Webhooks signature."),
+    look("email.to", "Recipients")
+        .like("ops@example.com")
+        .hint("One email address per line."),
+];
+
+const ADVANCED: &[FieldLayout] = &[
+    look("webhook.secret", "Signing secret")
+        .like("whsec_…")
+        .hint("Leave empty to generate a secret. It is shown only once."),
+    look("webhook.template", "Template")
+        .like("{\"text\": {{ title }}}")
+        .hint("Template for the request body. It is stored as a secret and not shown again."),
+    look("webhook.header", "Headers")
+        .like("Authorization: Bearer …")
+        .hint("One per line."),
+    look("tz", "Time zone").hint("Used for the times in notifications, such as Europe/Berlin."),
+    look("fallback", "Fallback channel")
+        .channels()
+        .hint("Receives a copy of notifications that this channel cannot deliver."),
+];
+
+/// Adds the settings of all services. Only the override of a default API URL is an advanced setting.
+static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
+    let (mut main, mut advanced) = (MAIN.to_vec(), Vec::new());
+    for service in SERVICES {
+        for setting in service.settings {
+            let path = format!("{}.{}", service.name, setting.name).leak();
+            let field = look(path, setting.label);
+            match setting.name == URL && !setting.is_required {
+                true => advanced.push(field.like(service.address)),
+                false => main.push(field),
+            }
+        }
+    }
+    advanced.extend(ADVANCED);
+    let groups = [("", main), ("Advanced", advanced)].map(|(title, looks)| Group {
+        title,
+        fields: looks.leak(),
+    });
+    Layout {
+        groups: Vec::from(groups).leak(),
+    }
+});
+
+#[derive(Template)]
+#[template(path = "pages/forms/new_secret.html", blocks = ["main"])]
+struct GeneratedSecretPage {
+    frame: Frame,
+    path: String,
+    name: String,
+    secret: String,
+}
+
+#[derive(Template)]
+#[template(path = "pages/alerts/channel_saved.html", blocks = ["main"])]
+struct SavedWithWarningPage {
+    frame: Frame,
+    path: String,
+    name: String,
+    warning: String,
+}
+
+/// The types that can be created, by category. Only the demo has an inbox.
+fn kinds() -> impl Iterator<Item = &'static str> {
+    let kinds = CHANNEL.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
+    let mut kinds = kinds.to_vec();
+    kinds.sort_by_key(|kind| category(kind));
+    kinds.into_iter().filter(|kind| *kind != "inbox")
+}
+
+fn category(kind: &str) -> Category {
+    Service::named(kind).map_or(Category::General, |service| service.category)
+}
+
+/// The empty form.
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: RenderMode,
+    Path(kind): Path<String>,
+) -> Response {
+    match kinds().find(|known| *known == kind) {
+        Some(kind) => channel_form(&pages, &ctx, wanted, kind, None).initial_response(),
+        None => unknown("channel type"),
+    }
+}
+
+/// Creates a channel.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: RenderMode,
+    Path(kind): Path<String>,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let Some(kind) = kinds().find(|known| *known == kind) else {
+        return Ok(unknown("channel type"));
+    };
+    let asking = channel_form(&pages, &ctx, wanted, kind, None);
+    let mut values = FormValues::from_pairs(sent);
+    if values.take("do").as_deref() == Some(FILL) {
+        return Ok(asking.respond(&values, &Problems::none()));
+    }
+    handle_submit(asking, None, values).await
+}
+
+/// The form, filled with a channel's settings.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    let channel = api::channel::find(&ctx, &reference)?;
+    Ok(
+        channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel))
+            .initial_response(),
+    )
+}
+
+/// Saves an edit, unless the channel was modified concurrently.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    wanted: RenderMode,
+    Path(reference): Path<String>,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let channel = api::channel::find(&ctx, &reference)?;
+    let asking = channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel));
+    handle_submit(asking, Some(channel), FormValues::from_pairs(sent)).await
+}
+
+/// The form for a new or stored channel.
+fn channel_form<'a>(
+    pages: &'a Pages,
+    ctx: &'a Editor,
+    wanted: RenderMode,
+    kind: &'static str,
+    edited: Option<&Channel>,
+) -> FormRequest<'a, v1::Channel> {
+    let new = |kind: &str| format!("/new/channel/{kind}");
+    let title = |kind| Service::named(kind).map_or_else(|| title(kind), |it| it.title.to_owned());
+    let link = |other: &'static str| Link {
+        here: other == kind,
+        group: category(other).title(),
+        ..Link::to(new(other), title(other))
+    };
+    FormRequest {
+        pages,
+        ctx,
+        render_mode: wanted,
+        here: "alerts",
+        list: Link::to(LIST, "Channels"),
+        can_try: false,
+        load: |ctx, id| Ok(stored(&api::channel::find(ctx, id)?)),
+        form: Form {
+            table: &CHANNEL,
+            kind,
+            layout: &LAYOUT,
+        },
+        mode: match edited {
+            Some(channel) => FormMode::Edited(stored(channel)),
+            None => FormMode::New {
+                heading: "New channel",
+                form: new(kind),
+                kinds: kinds().map(link).collect(),
+                like: None,
+            },
+        },
+    }
+}
+
+fn stored(channel: &Channel) -> Stored<v1::Channel> {
+    Stored {
+        id: channel.id.to_string(),
+        name: channel.name.to_string(),
+        // Secrets are masked, and the fallback is an ID.
+        message: channel_to_wire(channel, "", &|_| None),
+        version: channel.version,
+        page: path(channel.id),
+        form: format!("{}/edit", path(channel.id)),
+    }
+}
+
+async fn handle_submit(
+    form_request: FormRequest<'_, v1::Channel>,
+    edited: Option<Channel>,
+    values: FormValues,
+) -> PageResult {
+    // Saving a disabled channel enables it again.
+    if edited
+        .as_ref()
+        .is_some_and(|channel| channel.disabled.is_none())
+        && let Some(response) = form_request.skip_untouched(&values)
+    {
+        return Ok(response);
+    }
+    let mut problems = Problems::none();
+    let channel = form_request.read(&values, &mut problems);
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &channel);
+    }
+    let named = v1::Channel {
+        name: values.one("name").trim().to_owned(),
+        etag: version(&values).to_string(),
+        ..channel.clone()
+    };
+    let (ctx, named) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
+        // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
+        let paths = ["name", "service", "fallback", "time_zone"]
+            .map(str::to_owned)
+            .into();
+        let update_mask = Some(prost_types::FieldMask { paths });
+        let request = request!(UpdateChannelRequest {
+            r#ref,
+            channel: named,
+            update_mask
+        });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateChannelRequest { channel: named });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
+        Ok(saved) => Ok(after_save(&form_request, edited.as_ref(), saved)),
+        Err(error) => form_request.refused(values, &channel, error),
+    }
+}
+
+/// Redirects to the channel, unless there is a generated secret or a warning to show.
+fn after_save(
+    form_request: &FormRequest<'_, v1::Channel>,
+    former: Option<&Channel>,
+    saved: v1::Channel,
+) -> Response {
+    let frame = |title| Frame::new(form_request.pages, form_request.ctx, "alerts", title);
+    let (path, name) = (path(&saved.id), saved.name);
+    if let Some(v1::channel::Kind::Webhook(webhook)) = saved.kind
+        && !webhook.secret.is_empty()
+        && webhook.secret != MASK
+    {
+        let (frame, secret) = (frame("Signing secret"), webhook.secret);
+        let page = GeneratedSecretPage {
+            frame,
+            path,
+            name,
+            secret,
+        };
+        return form_request
+            .render_mode
+            .respond(&page.frame, &page, &page.as_main());
+    }
+    let warning = former.and_then(|former| {
+        let current = api::channel::find(form_request.ctx, &saved.id).ok()?;
+        api::channel::stranded_alerts_warning(form_request.ctx, former, &current)
+    });
+    let Some(warning) = warning else {
+        return see_other(&path);
+    };
+    let frame = frame("Channel saved");
+    let page = SavedWithWarningPage {
+        frame,
+        path,
+        name,
+        warning,
+    };
+    form_request
+        .render_mode
+        .respond(&page.frame, &page, &page.as_main())
+}

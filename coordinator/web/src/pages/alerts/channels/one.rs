@@ -1,0 +1,161 @@
+//! A channel's page, with its destination, delivery history, and test and remove actions.
+
+use std::time::Duration;
+
+use askama::Template;
+use axum::Form;
+use axum::extract::{Path, State};
+use vigilmon_api::api;
+use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
+use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
+
+use super::{LIST, Row, path};
+use crate::pages::components::format::HtmlTime;
+use crate::pages::components::system_incidents::SystemIncidents;
+use crate::pages::monitors::monitor::actions::ConfirmationForm;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed, unknown};
+
+/// The number of delivery attempts shown.
+const ATTEMPTS: usize = 50;
+/// Maximum number of listed objects that refer to the channel.
+const USERS_MAX: usize = 20;
+/// How long to wait for a test notification's first attempt. Below the 10 s request timeout.
+const TEST_WAIT: Duration = Duration::from_secs(8);
+
+struct Delivery {
+    what: String,
+    at: HtmlTime,
+    attempt: u32,
+    result: &'static str,
+    details: Vec<String>,
+}
+
+#[derive(Template)]
+#[template(path = "pages/alerts/channel.html", blocks = ["main"])]
+struct ChannelPage {
+    frame: Frame,
+    row: Row,
+    settings: Vec<(&'static str, String)>,
+    time_zone: String,
+    /// The objects that refer to the channel, and the number of unlisted ones.
+    users: (Vec<String>, usize),
+    /// Without routes, every channel receives every notification.
+    has_no_routes: bool,
+    deliveries: Vec<Delivery>,
+}
+
+/// Shows a channel by ID or name.
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    wanted: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
+    let channel = ctx.effective_channel(api::channel::find(&ctx, &reference)?);
+    let deliveries = deliveries(&ctx, &channel).await?;
+    let incidents = SystemIncidents::open(&ctx);
+    let directory = ctx.resources();
+    let users = directory.users_of_channel(channel.id).into_iter();
+    let mut users: Vec<String> = users.map(|user| user.replace('`', "")).collect();
+    let more = users.len().saturating_sub(USERS_MAX);
+    users.truncate(USERS_MAX);
+    let page = ChannelPage {
+        frame,
+        row: Row::of(&channel, &directory, &incidents),
+        settings: plain_settings(&channel.kind),
+        time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
+        users: (users, more),
+        has_no_routes: directory.routes().is_empty(),
+        deliveries,
+    };
+    drop(directory);
+    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// The labels and values of the settings that are not secrets, such as a recipient.
+fn plain_settings(kind: &ChannelKind) -> Vec<(&'static str, String)> {
+    let ChannelKind::Post {
+        service, settings, ..
+    } = kind
+    else {
+        return Vec::new();
+    };
+    let declared = service.settings.iter();
+    let plain = declared.filter_map(|setting| match settings.get(setting.name)? {
+        StoredValue::Plain(value) => Some((setting.label, value.clone())),
+        StoredValue::Secret(_) => None,
+    });
+    plain.collect()
+}
+
+/// Pending notifications, then attempts, newest first.
+async fn deliveries(ctx: &Viewer, channel: &Channel) -> api::Result<Vec<Delivery>> {
+    let pending = api::delivery::pending(ctx, channel).await?;
+    let attempts = ctx
+        .deliveries(channel, DeliveryPlace::END, ATTEMPTS)
+        .await?;
+    Ok(pending
+        .iter()
+        .map(pending_delivery)
+        .chain(attempts.iter().map(attempted_delivery))
+        .collect())
+}
+
+fn pending_delivery(waiting: &Waiting) -> Delivery {
+    let row = &waiting.row;
+    Delivery {
+        what: what(&waiting.subject, &row.event),
+        at: match row.is_held_by_dependency() {
+            true => HtmlTime::ago(row.created_at),
+            false => HtmlTime::until(row.next_at),
+        },
+        attempt: row.attempts,
+        result: "waiting",
+        details: Some(row.last_error.clone())
+            .filter(|text| !text.is_empty())
+            .into_iter()
+            .collect(),
+    }
+}
+
+fn attempted_delivery(record: &DeliveryRecord) -> Delivery {
+    let refusals = record.refusals.iter();
+    let refusals = refusals.map(|one| format!("{}: {}", one.receiver, one.detail));
+    let detail = Some(record.detail.clone()).filter(|_| record.refusals.is_empty());
+    Delivery {
+        what: what(&record.subject, &record.event),
+        at: HtmlTime::at(record.at),
+        attempt: record.attempt,
+        result: record.result.as_str(),
+        details: detail.into_iter().chain(refusals).collect(),
+    }
+}
+
+fn what(subject: &str, event: &str) -> String {
+    if subject.is_empty() { event } else { subject }.to_owned()
+}
+
+/// Tests or removes a channel.
+pub(crate) async fn act(
+    ctx: Editor,
+    Path((reference, action)): Path<(String, String)>,
+    Form(confirmation): Form<ConfirmationForm>,
+) -> PageResult {
+    let id = api::channel::find(&ctx, &reference)?.id;
+    let r#ref = id.to_string();
+    Ok(match action.as_str() {
+        "test" => {
+            // The channel's page shows the result, or that the test is still pending.
+            api::delivery::test_within(&ctx, request!(TestChannelRequest { r#ref }), TEST_WAIT)
+                .await?;
+            see_other(&path(id))
+        }
+        "remove" if !confirmation.is_confirmed() => unconfirmed("channel"),
+        "remove" => {
+            api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
+            see_other(LIST)
+        }
+        _ => unknown("action"),
+    })
+}

@@ -1,0 +1,5 @@
+//! Channels, routes and silences.
+
+pub(crate) mod channels;
+pub(crate) mod routing;
+pub(crate) mod silences;

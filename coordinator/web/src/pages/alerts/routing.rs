@@ -1,0 +1,266 @@
+//! The routing page: lists the routes, and explains which channels a monitor or heartbeat would
+//! notify.
+
+use askama::Template;
+use axum::Form;
+use axum::extract::{Path, Query, State};
+use axum::response::Response;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{Editor, Resources, Viewer};
+use vigilmon_common::duration;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::channel::Route;
+use vigilmon_common::notify::explain::{By, Explanation, Heard};
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::unheard::{Watched, unheard};
+use vigilmon_proto::v1;
+
+use super::silences::Silences;
+use crate::pages::forms::fields::watched_names;
+use crate::pages::monitors::monitor::actions::ConfirmationForm;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
+
+pub(crate) mod form;
+
+/// The path of the route list.
+const LIST: &str = "/alerts/routing";
+/// The maximum number of monitor and heartbeat names for autocompletion.
+const SUGGESTIONS_MAX: usize = 200;
+/// The maximum number of unrouted monitors and heartbeats to list.
+const UNROUTED_MAX: usize = 10;
+
+/// Selects the monitor or heartbeat whose routing is explained.
+#[derive(Deserialize)]
+pub(crate) struct ExplainQuery {
+    #[serde(default)]
+    of: String,
+}
+
+struct Row {
+    id: String,
+    name: String,
+    takes: Vec<String>,
+    to: String,
+    steps: Vec<String>,
+}
+
+/// The notified channels and non-matching routes for one incident scope or warning.
+struct ExplanationSection {
+    what: String,
+    heard: Vec<RecipientRow>,
+    passed: Vec<(String, String)>,
+}
+
+struct RecipientRow {
+    channel: String,
+    when: String,
+    why: String,
+    off: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "pages/alerts/routing.html", blocks = ["main"])]
+struct RoutingPage {
+    gaps: Vec<String>,
+    frame: Frame,
+    silences: Silences,
+    rows: Vec<Row>,
+    has_channels: bool,
+    /// The names of unrouted monitors and heartbeats, and the number omitted.
+    unheard: (Vec<String>, usize),
+    of: String,
+    offered: Vec<String>,
+    /// An error if the monitor does not exist.
+    explained: Option<Result<Vec<ExplanationSection>, String>>,
+    down_ancestors: Vec<v1::AncestorIncident>,
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    Query(query): Query<ExplainQuery>,
+) -> Response {
+    let frame = Frame::new(&pages, &ctx, "alerts", "Routing");
+    let routing = ctx.effective_routing();
+    let (of, explained) = match query.of.trim() {
+        "" => (String::new(), None),
+        of => match api::route::explanations(&ctx, of, &routing) {
+            Ok((name, incidents, warnings)) => {
+                let all = incidents.iter().chain(&warnings);
+                (
+                    name,
+                    Some(Ok(all
+                        .map(|one| explanation_section(one, &routing))
+                        .collect())),
+                )
+            }
+            Err(error) => (of.to_owned(), Some(Err(error.to_string()))),
+        },
+    };
+    let mut routes: Vec<&Route> = routing.routes.values().collect();
+    routes.sort_by(|a, b| a.name.cmp(&b.name));
+    let silences = Silences::active(&ctx, None);
+    let gaps = gaps(&ctx);
+    let down_ancestors = api::dependency::current_outages(&ctx, &of);
+    let directory = ctx.resources();
+    let page = RoutingPage {
+        gaps,
+        silences,
+        frame,
+        rows: routes
+            .into_iter()
+            .map(|route| row(route, &routing, &directory))
+            .collect(),
+        has_channels: !routing.channels.is_empty(),
+        unheard: unrouted_names(&directory, &routing),
+        of,
+        offered: watched_names(&directory).take(SUGGESTIONS_MAX).collect(),
+        explained,
+        down_ancestors,
+    };
+    drop(directory);
+    render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+/// The warnings about channels and events that the routes leave out.
+pub(crate) fn gaps(ctx: &Viewer) -> Vec<String> {
+    let gaps = api::route::gaps(ctx);
+    gaps.problems()
+        .map(|(text, remedy)| crate::pages::forms::fields::sentences(&text, remedy))
+        .collect()
+}
+
+fn unrouted_names(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
+    let monitors = directory.monitors().map(|one| Watched::from(&**one));
+    let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
+    let mut names = unheard(monitors.chain(heartbeats), routing).names;
+    let more = names.len().saturating_sub(UNROUTED_MAX);
+    names.truncate(UNROUTED_MAX);
+    (names.iter().map(ToString::to_string).collect(), more)
+}
+
+fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
+    let labels = route
+        .labels
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"));
+    let matchers = [
+        ("", list(&route.severity)),
+        ("", labels.collect::<Vec<_>>().join(", ")),
+        ("", list(&route.monitors)),
+        (
+            "removed: ",
+            directory.missing_monitors(&route.monitors).join(", "),
+        ),
+        ("only ", list(&route.events)),
+        ("", list(&route.scopes)),
+    ];
+    let conditions = matchers.into_iter().filter(|(_, text)| !text.is_empty());
+    let step = |step: &vigilmon_common::notify::channel::Step| {
+        let to = channels(&step.to, routing);
+        format!("after {}: {to}", duration::format(step.after))
+    };
+    Row {
+        id: route.id.to_string(),
+        name: route.name.to_string(),
+        takes: conditions
+            .map(|(before, text)| format!("{before}{text}"))
+            .collect(),
+        to: channels(&route.to, routing),
+        steps: route
+            .then
+            .iter()
+            .map(step)
+            .chain(
+                route
+                    .remind
+                    .map(|after| format!("after {}: reminder", duration::format(after))),
+            )
+            .collect(),
+    }
+}
+
+fn list<T: ToString>(of: &[T]) -> String {
+    let words: Vec<String> = of.iter().map(ToString::to_string).collect();
+    words.join(", ")
+}
+
+fn channel(id: ChannelId, routing: &Routing) -> String {
+    let channel = routing.channels.get(&id);
+    channel.map_or_else(|| id.to_string(), |channel| channel.name.to_string())
+}
+
+fn channels(ids: &[ChannelId], routing: &Routing) -> String {
+    let names: Vec<String> = ids.iter().map(|id| channel(*id, routing)).collect();
+    names.join(", ")
+}
+
+fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSection {
+    let unmatched = one.passed.iter().map(|unmatched| {
+        let because = unmatched.because.iter().map(|because| because.text.clone());
+        let route = routing.routes.get(&unmatched.route);
+        let name = route.map_or_else(String::new, |route| route.name.to_string());
+        (name, because.collect::<Vec<_>>().join("; "))
+    });
+    ExplanationSection {
+        what: match one.warning {
+            None => format!("{} incidents, {}", one.scope, one.severity),
+            Some(word) => format!("{word}, {}", one.severity),
+        },
+        heard: one
+            .heard
+            .iter()
+            .map(|recipient| recipient_row(recipient, routing))
+            .collect(),
+        passed: unmatched.collect(),
+    }
+}
+
+fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
+    let route = |id| {
+        let route = routing.routes.get(id);
+        route.map_or_else(String::new, |route| route.name.to_string())
+    };
+    let by = recipient.by.iter().map(|by| match by {
+        By::Route(id) => format!("route {}", route(id)),
+        By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
+        By::Notify => "listed under Notify channels".to_owned(),
+        By::Default => "no routes exist, so every channel is notified".to_owned(),
+    });
+    let mut why = by.collect::<Vec<_>>().join(", ");
+    if !recipient.events.is_empty() {
+        why.push_str(&format!("; {} only", recipient.events.join(", ")));
+    }
+    let (when, unless) = match recipient.after {
+        None => ("immediately".to_owned(), ""),
+        Some(after) => (
+            format!("after {}", duration::format(after)),
+            "; unless acknowledged",
+        ),
+    };
+    RecipientRow {
+        channel: channel(recipient.channel, routing),
+        when,
+        why: why + unless,
+        off: routing
+            .channels
+            .get(&recipient.channel)
+            .and_then(|channel| channel.disabled.clone()),
+    }
+}
+
+/// Removes a route.
+pub(crate) async fn remove(
+    ctx: Editor,
+    Path(reference): Path<String>,
+    Form(form): Form<ConfirmationForm>,
+) -> PageResult {
+    if !form.is_confirmed() {
+        return Ok(unconfirmed("route"));
+    }
+    let request = request!(DeleteRouteRequest { r#ref: reference });
+    api::route::delete(&ctx, request).await?;
+    Ok(see_other(LIST))
+}

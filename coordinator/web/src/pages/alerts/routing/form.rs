@@ -1,0 +1,181 @@
+//! The form for creating and editing a route.
+
+use std::fmt::Display;
+
+use axum::Form as Posted;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use vigilmon_api::api;
+use vigilmon_api::api::route::{create, update, validate_create, validate_update};
+use vigilmon_api::api::{Editor, Viewer};
+use vigilmon_common::problem::Problems;
+use vigilmon_proto::convert::channel::route_to_wire;
+use vigilmon_proto::keys::ROUTE;
+use vigilmon_proto::v1;
+
+use super::LIST;
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
+use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
+use crate::pages::{PageResult, Pages, RenderMode, see_other};
+
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            fields: &[
+                look("name", "Name").like("critical").hint(""),
+                look("to", "Channels").channels().hint("These channels are notified immediately."),
+                look("severity", "Severities").hint("Select none to match all severities."),
+                look("labels", "Labels")
+                    .like("team=web")
+                    .hint("Match only monitors and heartbeats with these labels. One key=value pair per line."),
+            ],
+        },
+        Group {
+            title: "Escalation",
+            fields: &[look("then", "Escalation steps").hint(
+                "Notify more channels if the incident is not acknowledged. Delays are measured from the start of \
+                 the incident and must increase with each step. Separate channels with commas.",
+            ),
+            look("remind", "Remind after")
+                .like("30m")
+                .hint("Later reminders are sent at increasing intervals. Leave empty to disable.")],
+        },
+        Group {
+            title: "Advanced",
+            fields: &[
+                look("monitor", "Monitors and heartbeats")
+                    .like("my-site")
+                    .hint("Match only these monitors and heartbeats. One name per line."),
+                look("event", "Events").hint("Select none to match all events except system."),
+                look("scope", "Scopes").hint("Select none to match only the global scope."),
+            ],
+        },
+    ],
+};
+
+/// The empty form.
+pub(crate) async fn new(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+) -> Response {
+    form_request(&pages, &ctx, render_mode, None).initial_response()
+}
+
+/// Creates a route.
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    handle_form(
+        form_request(&pages, &ctx, render_mode, None),
+        FormValues::from_pairs(sent),
+    )
+    .await
+}
+
+/// The form, filled with the stored settings.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    Ok(form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?)).initial_response())
+}
+
+/// Updates a route, unless it was changed concurrently.
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(asking, FormValues::from_pairs(sent)).await
+}
+
+/// The form of a new route, or of a stored one.
+fn form_request<'a>(
+    pages: &'a Pages,
+    ctx: &'a Editor,
+    render_mode: RenderMode,
+    edited: Option<Stored<v1::Route>>,
+) -> FormRequest<'a, v1::Route> {
+    FormRequest {
+        pages,
+        ctx,
+        render_mode,
+        here: "alerts",
+        list: Link::to(LIST, "Routing"),
+        can_try: false,
+        load,
+        form: Form {
+            table: &ROUTE,
+            kind: "",
+            layout: &LAYOUT,
+        },
+        mode: match edited {
+            Some(stored) => FormMode::Edited(stored),
+            None => FormMode::New {
+                heading: "New route",
+                form: "/new/route".to_owned(),
+                kinds: Vec::new(),
+                like: None,
+            },
+        },
+    }
+}
+
+fn load(ctx: &Viewer, reference: &str) -> api::Result<Stored<v1::Route>> {
+    let route = api::route::find(ctx, reference)?;
+    Ok(Stored {
+        id: route.id.to_string(),
+        name: route.name.to_string(),
+        // Channels by id.
+        message: route_to_wire(&route, "", &|_| None),
+        version: route.version,
+        page: path(route.id),
+        form: format!("{LIST}/{}/edit", route.id),
+    })
+}
+
+/// The route's anchor in the list. Routes have no detail page.
+fn path(id: impl Display) -> String {
+    format!("{LIST}#r-{id}")
+}
+
+async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValues) -> PageResult {
+    if let Some(response) = form_request.skip_untouched(&values) {
+        return Ok(response);
+    }
+    let mut problems = Problems::none();
+    let route = form_request.read(&values, &mut problems);
+    if problems.is_empty() && form_request.is_stale(&values) {
+        return form_request.conflict_response(values, &route);
+    }
+    let named = v1::Route {
+        name: form_request.name(&values, &mut problems),
+        etag: version(&values).to_string(),
+        ..route.clone()
+    };
+    let (ctx, named) = (form_request.ctx, Some(named));
+    let saved = if let Some(r#ref) = form_request.edited_id() {
+        let request = request!(UpdateRouteRequest {
+            r#ref,
+            route: named
+        });
+        submit(ctx, problems, request, validate_update, update).await
+    } else {
+        let request = request!(CreateRouteRequest { route: named });
+        submit(ctx, problems, request, validate_create, create).await
+    };
+    match saved {
+        Ok(saved) => Ok(see_other(&path(saved.id))),
+        Err(error) => form_request.refused(values, &route, error),
+    }
+}

@@ -1,0 +1,292 @@
+//! The forms that create a silence or a maintenance window.
+
+use axum::Form as Posted;
+use axum::extract::State;
+use axum::response::Response;
+use vigilmon_api::api::silence::{create, validate_create};
+use vigilmon_api::api::{Editor, Object, not_found};
+use vigilmon_common::duration;
+use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_proto::keys::{MAINTENANCE, SILENCE};
+use vigilmon_proto::v1;
+
+use super::{DEFAULT_DURATION, LIST};
+use crate::pages::components::params::Params;
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
+use crate::pages::forms::filter_form::watched_name;
+use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, field_problems, submit};
+use crate::pages::{PageResult, Pages, RenderMode, see_other};
+
+#[rustfmt::skip] // One or two lines per field.
+static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            fields: &[
+                look("name", "Name").like("db-upgrade").hint(""),
+                look("scope", "Applies to")
+                    .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
+                    .hint("Notifications are held. Checks continue to run, and incidents still open."),
+                look("monitor", "Monitors and heartbeats").only_for("selected").watched().like("my-site")
+                    .hint("One name per line. Leave empty to select by label."),
+                look("labels", "Labels").only_for("selected").like("team=web")
+                    .hint("Match only monitors and heartbeats with all of these labels. One key=value pair per line."),
+                look("at", "Start time").short().like("now").hint("Such as 22:00 or 2027-04-15 22:00."),
+                look("tz", "Time zone").short().time_zones()
+                    .hint("If daylight saving time skips or repeats a time, both interpretations are covered."),
+                look("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])
+                    .hint("Such as 30m or 2h, at most 30d."),
+                look("until", "End time").short().hint("Instead of a duration. Same format as the start time."),
+                look("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
+                    .hint("Weekly repeats on the weekday of the start."),
+                look("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
+                look("announce", "Announcement").multiline()
+                    .hint("Optional. Shown on the status pages of the affected monitors. The name and the reason stay private."),
+            ],
+        },
+        Group {
+            title: "Advanced",
+            fields: &[
+                look("cron", "Cron expression").short()
+                    .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
+                look("severity", "Severities").hint("Select none to hold notifications of all severities."),
+                look("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
+            ],
+        },
+    ],
+};
+
+/// The API's errors refer to CLI flags. Longer phrases precede the flags that they contain.
+const FORM_WORDING: [(&str, &str); 8] = [
+    (
+        "specify --for 2h or --until 07:00",
+        "enter a duration or an end time",
+    ),
+    ("add --at, such as --at 22:00", "enter one, such as 22:00"),
+    ("add it first, or remove the matcher", "check the spelling"),
+    ("'2027-03-28 02:30'", "2027-04-15 22:00"),
+    ("--at", "a start time"),
+    ("--every", "Repeat"),
+    ("--for", "a duration"),
+    ("--cron", "a cron expression"),
+];
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Silence,
+    Maintenance,
+}
+
+impl Kind {
+    fn link(self, current: Self) -> Link {
+        let link = match self {
+            Self::Silence => Link::to("/new/silence", "Silence"),
+            Self::Maintenance => Link::to("/new/maintenance", "Maintenance window"),
+        };
+        Link {
+            here: self == current,
+            ..link
+        }
+    }
+}
+
+pub(crate) async fn new_silence(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    params: Params,
+) -> Response {
+    SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence).begin(&params)
+}
+
+pub(crate) async fn new_maintenance(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    params: Params,
+) -> Response {
+    SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance).begin(&params)
+}
+
+pub(crate) async fn add_silence(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence);
+    form.save(FormValues::from_pairs(sent)).await
+}
+
+pub(crate) async fn add_maintenance(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Posted(sent): SubmittedForm,
+) -> PageResult {
+    let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance);
+    form.save(FormValues::from_pairs(sent)).await
+}
+
+struct SilenceForm<'a> {
+    form_request: FormRequest<'a, v1::SilenceDefinition>,
+    kind: Kind,
+}
+
+impl<'a> SilenceForm<'a> {
+    fn new(pages: &'a Pages, ctx: &'a Editor, render_mode: RenderMode, kind: Kind) -> Self {
+        let (heading, table) = match kind {
+            Kind::Silence => ("New silence", &SILENCE),
+            Kind::Maintenance => ("New maintenance window", &MAINTENANCE),
+        };
+        let form_request = FormRequest {
+            pages,
+            ctx,
+            render_mode,
+            here: "alerts",
+            list: Link::to(LIST, "Silences"),
+            can_try: false,
+            // Silences cannot be edited.
+            load: |_, reference| Err(not_found(Object::Silence, reference)),
+            form: Form {
+                table,
+                kind: "",
+                layout: &LAYOUT,
+            },
+            mode: FormMode::New {
+                heading,
+                form: kind.link(kind).path,
+                kinds: vec![Kind::Silence.link(kind), Kind::Maintenance.link(kind)],
+                like: None,
+            },
+        };
+        Self { form_request, kind }
+    }
+
+    /// The form with the monitors and labels that the URL specifies.
+    fn begin(&self, params: &Params) -> Response {
+        let name = |reference: &str| watched_name(self.form_request.ctx, reference);
+        let mut values = FormValues::default();
+        values.set("for", DEFAULT_DURATION);
+        values.set_lines("monitor", params.all("monitor").map(name).collect());
+        values.set_lines("labels", params.all("label").map(str::to_owned).collect());
+        self.render(&values, &Problems::none())
+    }
+
+    fn render(&self, values: &FormValues, problems: &Problems) -> Response {
+        let mut page = self.form_request.page(values, problems);
+        if self.kind == Kind::Silence {
+            // Only configuration files can name a silence.
+            page.fields.remove("name");
+            page.fields.remove("announce");
+        }
+        // In a rejected form, an empty time zone was submitted and means UTC.
+        if problems.is_empty() {
+            page.fields.default_to_local_zone("tz");
+            page.fields.focus_first();
+        }
+        page.respond(&self.form_request.render_mode)
+    }
+
+    async fn save(self, mut values: FormValues) -> PageResult {
+        let mut problems = Problems::none();
+        if values.take("do").as_deref() == Some(FILL) {
+            return Ok(self.render(&values, &problems));
+        }
+        let request = self.request(values.clone(), &mut problems);
+        match submit(
+            self.form_request.ctx,
+            problems,
+            request,
+            validate_create,
+            create,
+        )
+        .await
+        {
+            Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
+            Err(error) => {
+                Ok(self.render(&values, &in_form_wording(&values, &field_problems(error)?)))
+            }
+        }
+    }
+
+    fn request(&self, mut values: FormValues, problems: &mut Problems) -> v1::CreateSilenceRequest {
+        let applies_to_all = values.one("scope") == "all";
+        if applies_to_all {
+            values.set_lines("monitor", Vec::new());
+            values.set_lines("labels", Vec::new());
+        }
+        let silence = self.form_request.read(&values, problems);
+        let names = silence.monitors.iter().flat_map(|line| line.split(','));
+        let names = names.map(str::trim).filter(|name| !name.is_empty());
+        let matchers = v1::SilenceMatch {
+            monitors: names.map(str::to_owned).collect(),
+            labels: silence.labels,
+            severities: silence.severities,
+            channels: silence.channels,
+        };
+        // An empty form must not silence everything by accident.
+        if !applies_to_all
+            && matchers == v1::SilenceMatch::default()
+            && values.lines("labels").is_empty()
+        {
+            let remedy = "enter a name or a label, or select “All monitors and heartbeats”";
+            problems.add("monitor", "nothing is selected", remedy);
+        }
+        let name = (self.kind == Kind::Maintenance).then(|| values.one("name").trim().to_owned());
+        if name.as_deref() == Some("") {
+            problems.add("name", "must not be empty", "enter a name");
+        }
+        request!(CreateSilenceRequest {
+            maintenance: name,
+            reason: silence.reason,
+            announce: silence.announce.unwrap_or_default(),
+            r#match: Some(matchers),
+            at: silence.at,
+            every: silence.every,
+            cron: silence.cron,
+            duration: silence.duration,
+            until: silence.until,
+            time_zone: silence.time_zone
+        })
+    }
+}
+
+/// The field and the error for a silence that would never be active. The API reports every cause at
+/// the duration or the end time.
+fn never_active(values: &FormValues, problem: &Problem) -> (&'static str, &'static str) {
+    let is_zero = duration::parse(values.one("for").trim()).is_ok_and(|length| length.is_zero());
+    if is_zero {
+        ("for", "the duration must be greater than zero")
+    } else if !values.one("cron").trim().is_empty() {
+        ("cron", "this expression matches no future time")
+    } else if problem.field == "until" {
+        (
+            "until",
+            "the end time must be in the future and after the start time",
+        )
+    } else {
+        ("at", "with this start time, the silence ends in the past")
+    }
+}
+
+fn in_form_wording(values: &FormValues, problems: &Problems) -> Problems {
+    let reword = |text: &str| {
+        let phrases = FORM_WORDING.iter();
+        phrases.fold(text.to_owned(), |text, (cli, form)| text.replace(cli, form))
+    };
+    let mut reworded = Problems::none();
+    for problem in problems.as_slice() {
+        if problem.message.ends_with("ends before it starts") {
+            let (field, message) = never_active(values, problem);
+            reworded.add(field, message, "");
+            continue;
+        }
+        reworded.add(
+            &problem.field,
+            reword(&problem.message),
+            reword(&problem.remedy),
+        );
+    }
+    reworded
+}

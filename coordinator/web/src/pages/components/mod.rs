@@ -1,0 +1,14 @@
+//! Parts and formats that several pages share.
+
+pub(crate) mod code_spans;
+pub(crate) mod dependencies;
+pub(crate) mod format;
+pub(crate) mod history_bar;
+pub(crate) mod list;
+pub(crate) mod params;
+pub(crate) mod phases;
+pub(crate) mod response_times;
+pub(crate) mod schedule;
+pub(crate) mod switcher;
+pub(crate) mod system_incidents;
+pub(crate) mod uptime;

@@ -1,0 +1,466 @@
+//! A monitor's response times over up to 90 days: one chart per region on a shared scale, and a
+//! table of the same values.
+//!
+//! The SVG charts need no styles or scripts. Separate charts avoid many lines that differ only in
+//! color.
+//!
+//! An open page is rendered again for every new result, and the charts read from disk. They are
+//! therefore cached for a minute, or a few seconds for the recent period.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{ApiError, Viewer};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::{Incident, Scope};
+use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Region;
+use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::{DAY, LATELY, Span, Spans, outages};
+
+use super::format::{HtmlTime, format_latency};
+use super::uptime::PERIOD_LABELS;
+
+/// The width of a chart, in SVG units.
+const WIDTH: i64 = 1000;
+/// The height of a chart, in SVG units.
+const HEIGHT: i64 = 200;
+/// The minimum width of an outage. Over 90 days, ten minutes would be a tenth of a unit.
+const OUTAGE_WIDTH: i64 = 3;
+/// The maximum number of grid lines above zero.
+const GRID_LINES_MAX: u64 = 4;
+/// How many of the latest incidents are searched for outages.
+const INCIDENTS_MAX: usize = 500;
+const CACHE_TTL: Duration = Duration::from_mins(1);
+const RECENT_CACHE_TTL: Duration = Duration::from_secs(5);
+/// The maximum number of cached charts, each up to about 60 kB.
+const CACHE_CAPACITY: usize = 64;
+
+/// An entry of [`LATELY`]: its `span` parameter and its length.
+type Period = (&'static str, Duration);
+
+/// The `span` parameter of the period that has about one point per check.
+const RECENT: &str = "recent";
+const RECENT_POINTS: u32 = 60;
+/// The shortest [`RECENT`] period, which otherwise starts when the monitor was created. The five
+/// labels of the axis are then different minutes.
+const RECENT_MIN: Duration = Duration::from_mins(4);
+/// The incident limit for [`RECENT`].
+const RECENT_INCIDENTS: usize = 20;
+/// Younger monitors show [`RECENT`] by default, because a chart of 24 hours would be mostly empty.
+const YOUNG: Duration = Duration::from_hours(6);
+
+/// The requested period. An unknown value selects the default.
+#[derive(Deserialize)]
+pub(crate) struct PeriodQuery {
+    #[serde(default)]
+    span: String,
+}
+
+impl PeriodQuery {
+    /// `None` selects [`RECENT`].
+    fn period(&self, monitor_age: Duration) -> Option<Period> {
+        let named = LATELY.into_iter().find(|(word, _)| *word == self.span);
+        let is_recent = self.span == RECENT || monitor_age < YOUNG;
+        named.or((!is_recent).then_some(LATELY[0]))
+    }
+}
+
+fn recent_span(interval: Duration, created_at: Time, now: Time) -> SteppedSpan {
+    let step = interval.clamp(Duration::from_secs(5), Duration::from_mins(5));
+    let length = now
+        .since(created_at)
+        .clamp(RECENT_MIN, step * RECENT_POINTS);
+    let from = (now - length).floor(step);
+    SteppedSpan {
+        from,
+        to: now,
+        step,
+        results_from: from,
+    }
+}
+
+/// An HTML fragment.
+#[derive(Clone)]
+pub(crate) struct Rendered(Arc<str>);
+
+/// The template has already escaped the content.
+impl HtmlSafe for Rendered {}
+
+impl std::fmt::Display for Rendered {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// A monitor and a period name.
+type Key = (MonitorId, &'static str);
+
+/// The cache of rendered charts, with their render times.
+#[derive(Clone, Default)]
+pub(crate) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
+
+fn lifetime(period: &str) -> Duration {
+    match period {
+        RECENT => RECENT_CACHE_TTL,
+        _ => CACHE_TTL,
+    }
+}
+
+impl Charts {
+    fn get(&self, key: Key, now: Time) -> Option<Rendered> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // Also drop entries from the future, in case the clock was set back.
+        all.retain(|(_, word), (rendered_at, _)| {
+            (*rendered_at..*rendered_at + lifetime(word)).contains(&now)
+        });
+        all.get(&key).map(|(_, rendered)| rendered.clone())
+    }
+
+    fn put(&self, key: Key, now: Time, rendered: &Rendered) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() < CACHE_CAPACITY {
+            all.insert(key, (now, rendered.clone()));
+        }
+    }
+
+    /// Renders a monitor's response times for the requested period, or returns them from the cache.
+    pub(crate) async fn of(
+        &self,
+        ctx: &Viewer,
+        monitor: &Monitor,
+        query: &PeriodQuery,
+    ) -> api::Result<Rendered> {
+        let now = ctx.now();
+        let (word, span, incidents) = match query.period(now.since(monitor.created_at)) {
+            Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS_MAX),
+            None => {
+                let span = recent_span(monitor.spec.interval, monitor.created_at, now);
+                (RECENT, span, RECENT_INCIDENTS)
+            }
+        };
+        let key = (monitor.id, word);
+        if let Some(cached) = self.get(key, now) {
+            return Ok(cached);
+        }
+        let points = ctx.response_times(monitor, span).await?;
+        let incidents = ctx
+            .incidents_behind(Some(monitor.id), None, false, incidents)
+            .await?;
+        let with_results = points.keys().map(|(region, _)| region);
+        let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
+        let directory = ctx.resources();
+        let named = |region: &Region| (region.clone(), directory.display_name(region));
+        let regions: Vec<_> = regions.into_iter().map(named).collect();
+        drop(directory);
+        let chart = ChartSection::new(
+            word,
+            span,
+            monitor.spec.interval,
+            &regions,
+            &points,
+            &incidents,
+        );
+        let rendered = chart.render();
+        let rendered = rendered.map_err(|e| ApiError::Internal(e.to_string()))?;
+        let rendered = Rendered(rendered.into());
+        // A new monitor's page opens before the first result. Do not cache that empty chart.
+        if now.since(monitor.created_at) >= CACHE_TTL {
+            self.put(key, now, &rendered);
+        }
+        Ok(rendered)
+    }
+}
+
+/// A monitor's downtime in one region: the outages that count for uptime, plus that region's
+/// regional incidents.
+fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
+    let mut down = Spans::default();
+    let mut add = |from, to: Option<Time>| {
+        let to = to.unwrap_or(now);
+        down.add(Span { from, to });
+    };
+    for incident in incidents {
+        for outage in outages(incident) {
+            add(outage.from, outage.to);
+        }
+        // The initial regions of an incident that later became global are not stored.
+        if incident.scope == Scope::Regional && incident.named.contains(region) {
+            add(incident.started_at, incident.ended_at);
+        }
+    }
+    down
+}
+
+#[derive(Template)]
+#[template(path = "pages/components/response_times.html")]
+struct ChartSection {
+    periods: Vec<(&'static str, &'static str, bool)>,
+    /// The labels of the grid lines, from the top.
+    scale: Vec<String>,
+    /// The SVG path of the grid lines.
+    lines: String,
+    /// The evenly spaced labels of the time axis, as HTML without user input.
+    axis: Vec<String>,
+    /// The width of a point's hover area.
+    column: i64,
+    charts: Vec<Chart>,
+    rows: Vec<Row>,
+}
+
+/// The chart of one region.
+struct Chart {
+    region: String,
+    median: String,
+    p95: String,
+    /// This and the two lines are SVG path data.
+    outages: String,
+    median_line: String,
+    p95_line: String,
+    values: Vec<Tooltip>,
+}
+
+/// The tooltip of a point.
+struct Tooltip {
+    x: i64,
+    title: String,
+}
+
+/// A table row, with one cell per region.
+struct Row {
+    at: String,
+    cells: Vec<String>,
+}
+
+impl ChartSection {
+    fn new(
+        chosen: &str,
+        span: SteppedSpan,
+        interval: Duration,
+        regions: &[(Region, String)],
+        points: &Points,
+        incidents: &[Arc<Incident>],
+    ) -> Self {
+        let longest = points.values().filter_map(Summary::p95).max();
+        let (step, count) = scale(longest.unwrap_or_default());
+        let drawing = Drawing {
+            span,
+            end: span.points().last().unwrap_or(span.from) + span.step,
+            top: step * u32::try_from(count).unwrap_or(u32::MAX),
+            // If the check interval exceeds the step, most points are empty.
+            max_gap: span.step.max(interval * 2),
+        };
+        let line = |n: u64| {
+            let y = i64::try_from(n).unwrap_or(0) * HEIGHT / i64::try_from(count).unwrap_or(1);
+            format!("M0 {y}h{WIDTH}")
+        };
+        let chart = |(region, name): &(Region, String)| {
+            let own = points.iter().filter(|((of, _), _)| of == region);
+            let own: Vec<_> = own.map(|((_, at), summary)| (*at, summary)).collect();
+            drawing.chart(name, &own, &down_in(region, incidents, span.to))
+        };
+        let words = LATELY.into_iter().map(|(word, _)| word);
+        let periods = [(RECENT, "Recent")]
+            .into_iter()
+            .chain(words.zip(PERIOD_LABELS));
+        let periods = periods.map(|(word, name)| (word, name, word == chosen));
+        Self {
+            periods: periods.collect(),
+            scale: (0..=count).rev().map(|n| grid_label(step, n)).collect(),
+            lines: (0..=count).map(line).collect(),
+            axis: drawing.axis(),
+            column: drawing.x(span.from + span.step).max(1),
+            charts: regions.iter().map(chart).collect(),
+            rows: rows(span, regions, points),
+        }
+    }
+}
+
+/// Maps times and durations to chart coordinates.
+struct Drawing {
+    span: SteppedSpan,
+    end: Time,
+    /// The duration at the upper edge.
+    top: Duration,
+    /// Points that are further apart are not joined: nothing was observed between them.
+    max_gap: Duration,
+}
+
+impl Drawing {
+    fn x(&self, at: Time) -> i64 {
+        let millis = |span: Duration| i64::try_from(span.as_millis()).unwrap_or(i64::MAX);
+        let whole = millis(self.end.since(self.span.from)).max(1);
+        (millis(at.since(self.span.from)).saturating_mul(WIDTH) / whole).min(WIDTH)
+    }
+
+    fn y(&self, took: Duration) -> i64 {
+        let (took, top) = (took.as_micros(), self.top.as_micros().max(1));
+        HEIGHT - i64::try_from(took * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
+    }
+
+    fn chart(&self, name: &str, points: &[(Time, &Summary)], down: &Spans) -> Chart {
+        let mut whole = Summary::default();
+        points.iter().for_each(|(_, summary)| whole.merge(summary));
+        let value = |(at, summary): &(Time, &Summary)| Tooltip {
+            x: self.x(*at + self.span.step / 2),
+            title: format!(
+                "{}: {}",
+                time_label(*at, self.span.step),
+                format_summary(summary)
+            ),
+        };
+        Chart {
+            region: name.to_owned(),
+            median: whole.median().map(format_latency).unwrap_or_default(),
+            p95: whole.p95().map(format_latency).unwrap_or_default(),
+            outages: self.outages(down),
+            median_line: self.line(points, Summary::median),
+            p95_line: self.line(points, Summary::p95),
+            values: points.iter().map(value).collect(),
+        }
+    }
+
+    /// The path through all points that have a value, with gaps where data is missing. Coordinator
+    /// downtime is not a gap, because agents keep checking and send their results later.
+    fn line(&self, points: &[(Time, &Summary)], value: fn(&Summary) -> Option<Duration>) -> String {
+        let mut line = String::new();
+        let mut last: Option<Time> = None;
+        for (at, summary) in points {
+            let Some(took) = value(summary) else { continue };
+            let (x, y) = (self.x(*at + self.span.step / 2), self.y(took));
+            let joined = last.is_some_and(|last| at.since(last) <= self.max_gap);
+            // Start at the point's left edge, so that an isolated point is visible.
+            let _ = match joined {
+                true => write!(line, " {x} {y}"),
+                false => write!(line, "M{} {y}L{x} {y}", self.x(*at)),
+            };
+            last = Some(*at);
+        }
+        line
+    }
+
+    /// The path of the outage bars, which have a minimum width and do not overlap.
+    fn outages(&self, down: &Spans) -> String {
+        let shown = Span {
+            from: self.span.from,
+            to: self.end,
+        };
+        let mut path = String::new();
+        let mut drawn = 0;
+        for one in down.within(shown) {
+            let from = self.x(one.from).min(WIDTH - OUTAGE_WIDTH);
+            let to = self.x(one.to).max(from + OUTAGE_WIDTH);
+            let from = from.max(drawn);
+            if to > from {
+                let _ = write!(path, "M{from} 0h{}v{HEIGHT}H{from}z", to - from);
+                drawn = to;
+            }
+        }
+        path
+    }
+
+    /// Five evenly spaced time labels.
+    fn axis(&self) -> Vec<String> {
+        let whole = self.end.since(self.span.from);
+        let moment = |n: u32| self.span.from + whole * n / 4;
+        let text = |at: Time| match self.span.step < HOUR {
+            true => HtmlTime::clock(at).to_string(),
+            // The last step may end at the coming midnight.
+            false => date(at.min(self.span.to)),
+        };
+        (0..=4).map(moment).map(text).collect()
+    }
+}
+
+/// The table rows for all points with data, newest first.
+fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec<Row> {
+    let row = |at: Time| {
+        let of = |region: &Region| points.get(&(region.clone(), at));
+        let found: Vec<_> = regions.iter().map(|(region, _)| of(region)).collect();
+        found.iter().any(Option::is_some).then(|| Row {
+            at: time_label(at, span.step),
+            cells: found
+                .into_iter()
+                .map(|one| one.map_or_else(String::new, format_summary))
+                .collect(),
+        })
+    };
+    let mut rows: Vec<Row> = span.points().filter_map(row).collect();
+    rows.reverse();
+    rows
+}
+
+/// Such as `84 ms, p95 212 ms`, followed by the number of failures.
+fn format_summary(summary: &Summary) -> String {
+    let all = summary.up + summary.degraded + summary.down;
+    let times = summary.median().zip(summary.p95());
+    let times = times
+        .map(|(median, p95)| format!("{}, p95 {}", format_latency(median), format_latency(p95)));
+    match (times, summary.down) {
+        (Some(times), 0) => times,
+        (Some(times), down) => format!("{times}, {down} of {all} down"),
+        (None, 0) => "inconclusive".to_owned(),
+        (None, _) => format!("{all} of {all} down"),
+    }
+}
+
+/// The spacing and number of grid lines. They are at round values and cover `longest`.
+fn scale(longest: Duration) -> (Duration, u64) {
+    let millis = u64::try_from(longest.as_micros().div_ceil(1000)).unwrap_or(u64::MAX);
+    let magnitudes = (0..16).map(|power| 10_u64.pow(power));
+    let mut steps = magnitudes.flat_map(|one| [one, 2 * one, 5 * one]);
+    let fits = |step: &u64| millis <= step * GRID_LINES_MAX;
+    let step = steps.find(fits).unwrap_or(u64::MAX / GRID_LINES_MAX);
+    (Duration::from_millis(step), millis.div_ceil(step).max(1))
+}
+
+/// The label of a grid line: `0`, `50 ms`, `1.5 s`.
+fn grid_label(step: Duration, n: u64) -> String {
+    let millis = u64::try_from(step.as_millis()).unwrap_or(u64::MAX) * n;
+    match millis {
+        0 => "0".to_owned(),
+        1..1000 => format!("{millis} ms"),
+        _ if millis.is_multiple_of(1000) => format!("{} s", millis / 1000),
+        // Steps are round, so one decimal is exact.
+        _ => format!("{}.{} s", millis / 1000, millis % 1000 / 100),
+    }
+}
+
+/// Formats a point's start with the precision of `step`. It uses UTC, because scripts do not
+/// localize tooltips.
+fn time_label(at: Time, step: Duration) -> String {
+    let iso = at.to_rfc3339();
+    let has_seconds = !step.as_secs().is_multiple_of(60);
+    let clock = iso
+        .get(11..if has_seconds { 19 } else { 16 })
+        .unwrap_or_default();
+    if step >= DAY {
+        date(at)
+    } else if step >= HOUR {
+        format!("{} {clock} UTC", date(at))
+    } else {
+        format!("{clock} UTC")
+    }
+}
+
+/// `2 Mar`.
+fn date(at: Time) -> String {
+    const MONTHS: [&str; 12] = [
+        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+    ];
+    let iso = at.to_rfc3339();
+    let number = |part: Option<&str>| part.and_then(|part| part.parse::<usize>().ok());
+    let month = number(iso.get(5..7)).and_then(|month| MONTHS.get(month.wrapping_sub(1)));
+    let day = number(iso.get(8..10)).unwrap_or_default();
+    format!("{day} {}", month.copied().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,51 @@
+//! Open system incidents, for the banner on the overview and for the channel pages.
+
+use vigilmon_api::api::Viewer;
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::Subject;
+use vigilmon_common::outcome::ReasonCode;
+
+/// The most incidents that the banner lists.
+const LISTED_MAX: usize = 5;
+
+#[derive(Clone)]
+pub(crate) struct SystemIncident {
+    pub(crate) id: IncidentId,
+    pub(crate) summary: String,
+    /// The name of the channel, if the incident is about a failing channel.
+    channel: Option<String>,
+}
+
+/// The open system incidents of a project.
+pub(crate) struct SystemIncidents(Vec<SystemIncident>);
+
+impl SystemIncidents {
+    pub(crate) fn open(ctx: &Viewer) -> Self {
+        let open = ctx.incidents(true);
+        let system = open.iter().filter_map(|incident| {
+            let Subject::System(facts) = &incident.subject else {
+                return None;
+            };
+            let is_channel = incident.reason.code == ReasonCode::ChannelFailing;
+            Some(SystemIncident {
+                id: incident.id,
+                summary: facts.summary.replace('`', ""),
+                channel: is_channel.then(|| facts.about.clone()),
+            })
+        });
+        Self(system.collect())
+    }
+
+    pub(crate) fn listed(&self) -> &[SystemIncident] {
+        self.0.get(..LISTED_MAX).unwrap_or(&self.0)
+    }
+
+    pub(crate) fn unlisted(&self) -> usize {
+        self.0.len() - self.listed().len()
+    }
+
+    /// The incident of a channel that cannot deliver notifications.
+    pub(crate) fn of_channel(&self, name: &str) -> Option<&SystemIncident> {
+        self.0.iter().find(|it| it.channel.as_deref() == Some(name))
+    }
+}

@@ -1,0 +1,875 @@
+//! Generates form fields from the key tables, and converts between form values and API messages.
+//!
+//! A [`Layout`] sets the appearance and order of the common keys. Other keys appear under
+//! *Advanced* automatically. A form describes the whole object: an empty field means the default,
+//! never "unchanged".
+
+use std::collections::BTreeSet;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use vigilmon_api::api::Resources;
+use vigilmon_common::dependency;
+use vigilmon_common::duration;
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::heartbeat::Spelling;
+use vigilmon_common::monitor::ServerUrl;
+use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::project::Project;
+use vigilmon_common::redact::{is_secret_header, url_like};
+use vigilmon_common::scalar;
+use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
+use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::{self, Key, Syntax, Table, ValueType};
+
+mod cases;
+mod given;
+mod layout;
+mod password;
+mod untouched;
+
+pub(crate) use given::{FormValues, SubmittedForm};
+pub(crate) use layout::{
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, look,
+};
+use password::PasswordInput;
+
+/// The group for keys that a layout does not list.
+const ADVANCED_GROUP: &str = "Advanced";
+/// The number of empty rows for new escalation steps.
+const SPARE_STEPS: usize = 2;
+/// The maximum number of names suggested below a list.
+const SUGGESTED_NAMES_MAX: usize = 200;
+
+/// The form for one key table and, if the table has several types, for one of them.
+pub(crate) struct Form<M: 'static> {
+    pub(crate) table: &'static Table<M>,
+    /// Empty if the table has no types.
+    pub(crate) kind: &'static str,
+    pub(crate) layout: &'static Layout,
+}
+
+/// A key and its path, as used in validation errors.
+struct Leaf<M: 'static> {
+    path: String,
+    key: &'static Key<M>,
+}
+
+/// The options for selection fields.
+#[derive(Default)]
+pub(crate) struct FormOptions {
+    notify_hint: String,
+    /// Pairs of ID and name.
+    channels: Vec<(String, String)>,
+    regions: Vec<(String, String)>,
+    /// Names of monitors and heartbeats, for forms that offer them.
+    watched: Vec<String>,
+}
+
+/// A concurrently edited field that saving would overwrite.
+#[derive(Debug, Eq, PartialEq)]
+pub(crate) struct OverwrittenField {
+    pub(crate) field: String,
+    pub(crate) from: String,
+    pub(crate) to: String,
+}
+
+/// All fields of a form.
+#[derive(Template)]
+#[template(path = "pages/forms/fields.html")]
+pub(crate) struct Fields {
+    groups: Vec<FieldGroup>,
+    /// Errors that belong to no field.
+    pub(crate) others: Vec<String>,
+}
+
+struct FieldGroup {
+    title: &'static str,
+    open: bool,
+    fields: Vec<Field>,
+}
+
+#[derive(Template)]
+#[template(path = "pages/forms/field.html")]
+struct Field {
+    /// The `name` attribute, which is the key's path.
+    name: String,
+    id: String,
+    label: String,
+    hint: String,
+    like: String,
+    wrong: String,
+    /// Whether the field has `autofocus`.
+    begins: bool,
+    /// The ID of the field from which a script derives this field's value.
+    derived_from: String,
+    /// Whether the field spans the full width.
+    wide: bool,
+    /// The case for which it is shown, if any.
+    case: &'static str,
+    /// Whether a script fills in the time zone of the browser.
+    local_zone: bool,
+    input: Input,
+}
+
+/// Both are rendered by templates, which escape user input.
+impl HtmlSafe for Fields {}
+impl HtmlSafe for Field {}
+
+enum Input {
+    /// A single-line input with suggestions.
+    Line(String, Vec<String>),
+    /// A text area whose line breaks are part of the value.
+    Area(String),
+    /// A list with one entry per line, and separately its multiline entries.
+    Lines(String, Vec<String>),
+    /// A list with one entry per line, and suggested names.
+    Names(String, SuggestedNames),
+    /// An image as a `data:` URL, for which a script shows a file picker.
+    Image(String),
+    /// A text input to which a script adds a color picker.
+    Colour(String),
+    Password(PasswordInput),
+    One(Vec<Choice>),
+    Several(Vec<Choice>),
+    Cases(Vec<Choice>),
+    Truth(bool),
+    /// The delay and channels of each escalation step, and the available channel names.
+    Steps(Vec<(String, String)>, Vec<String>),
+}
+
+/// Names that can be added to a list.
+struct SuggestedNames {
+    /// Each name and whether it is already listed. A script suggests a listed name once it is
+    /// removed.
+    names: Vec<(String, bool)>,
+    /// The number of omitted names.
+    more: usize,
+}
+
+impl SuggestedNames {
+    /// The number of names that are not on the list.
+    fn others(&self) -> usize {
+        self.names
+            .iter()
+            .filter(|(_, is_listed)| !is_listed)
+            .count()
+    }
+}
+
+struct Choice {
+    value: String,
+    name: String,
+    chosen: bool,
+}
+
+impl Fields {
+    /// Shows the project's default and minimum at the field for the check interval, if there is one.
+    pub(crate) fn show_minimum_interval(&mut self, layout: &Layout, project: &Project) {
+        let Some(minimum) = project.limits().min_every else {
+            return;
+        };
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            let look = layout.look(&field.name);
+            if look.is_some_and(|look| look.values == Values::CheckInterval) {
+                field.like = duration::format(project.default_interval());
+                field.wrong = field.wrong.replace('`', "");
+                field.hint += &format!(
+                    " The minimum in this project is {}.",
+                    duration::format(minimum)
+                );
+            }
+        }
+    }
+
+    /// Notes at the recipients of an email channel that an untrusted project can email only members.
+    pub(crate) fn show_recipient_restriction(&mut self, project: &Project) {
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            if !project.trusted && field.name == "email.to" {
+                field.hint += " Only members of this project can receive email.";
+            }
+        }
+    }
+
+    /// Removes the field of a key that this form cannot set.
+    pub(crate) fn remove(&mut self, name: &str) {
+        for group in &mut self.groups {
+            group.fields.retain(|field| field.name != name);
+        }
+    }
+
+    /// Makes a script fill in the browser's time zone if this field is empty.
+    pub(crate) fn default_to_local_zone(&mut self, name: &str) {
+        for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
+            field.local_zone |= field.name == name;
+        }
+    }
+
+    pub(crate) fn has_invalid_field(&self) -> bool {
+        let mut fields = self.groups.iter().flat_map(|group| &group.fields);
+        fields.any(|field| !field.wrong.is_empty())
+    }
+
+    /// Focuses the first field.
+    pub(crate) fn focus_first(&mut self) {
+        let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);
+        if let Some(first) = fields.next() {
+            first.begins = true;
+        }
+    }
+}
+
+/// Describes which channels are notified in addition to those selected under [`NOTIFY`].
+fn notify_hint(directory: &Resources) -> String {
+    let routed: BTreeSet<_> = directory.routes().values().flat_map(|it| &it.to).collect();
+    let names = routed
+        .iter()
+        .filter_map(|id| Some(directory.channels().get(id)?.name.as_str()));
+    match routed.is_empty() {
+        true => "Only the selected channels are notified. Select none to notify all.".to_owned(),
+        false => format!(
+            "Matching routes also notify their channels: {}.",
+            abbreviated(names.collect::<BTreeSet<_>>().into_iter())
+        ),
+    }
+}
+
+impl FormOptions {
+    pub(crate) fn of(directory: &Resources, layout: &Layout) -> Self {
+        let watched = layout
+            .has(Values::Watched)
+            .then(|| watched_names(directory));
+        let channels = directory.channel_names().into_iter();
+        let regions = directory.usable_region_ids().into_iter();
+        Self {
+            channels: channels
+                .map(|(name, id)| (id.to_string(), name.to_string()))
+                .collect(),
+            regions: regions
+                .map(|region| (region.to_string(), directory.display_name(&region)))
+                .collect(),
+            watched: watched.into_iter().flatten().collect(),
+            notify_hint: notify_hint(directory),
+        }
+    }
+
+    /// Removes the dependents of the edited object, because each would create a cycle as its parent.
+    pub(crate) fn without_dependents(mut self, directory: &Resources, id: &str) -> Self {
+        if let Some((id, _)) = directory.find_watched(id) {
+            let dependents = directory.names_of(&directory.dependencies().dependents(id));
+            let dependents: BTreeSet<String> = dependents.into_iter().collect();
+            self.watched.retain(|name| !dependents.contains(name));
+        }
+        self
+    }
+
+    /// Replaces the channel IDs in `text` with names.
+    fn with_channel_names(&self, text: &str) -> String {
+        let channels = self.channels.iter();
+        channels.fold(text.to_owned(), |text, (id, name)| text.replace(id, name))
+    }
+}
+
+/// The names of all monitors, then of all heartbeats.
+pub(crate) fn watched_names(directory: &Resources) -> impl Iterator<Item = String> {
+    let monitors = directory.monitors().map(|one| one.spec.name.to_string());
+    let heartbeats = directory.heartbeats().map(|one| one.spec.name.to_string());
+    monitors.chain(heartbeats)
+}
+
+impl<M: Default + 'static> Form<M> {
+    fn leaves(&self) -> Vec<Leaf<M>> {
+        fn collect_leaves<M>(
+            table: &'static Table<M>,
+            kind: &str,
+            prefix: &str,
+            leaves: &mut Vec<Leaf<M>>,
+        ) {
+            for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
+                match &key.value {
+                    // This nesting exists only in files, so error paths omit it.
+                    ValueType::Map(inner) => collect_leaves(inner, kind, prefix, leaves),
+                    ValueType::Kind(inner, _) if key.name == kind => {
+                        collect_leaves(inner, kind, &format!("{kind}."), leaves);
+                    }
+                    ValueType::Kind(..) => {}
+                    _ => leaves.push(Leaf {
+                        path: format!("{prefix}{}", key.name),
+                        key,
+                    }),
+                }
+            }
+        }
+        let mut leaves = Vec::new();
+        collect_leaves(self.table, self.kind, "", &mut leaves);
+        leaves
+    }
+
+    /// The form values for `message`. Fields with their default value stay empty.
+    pub(crate) fn filled(&self, name: &str, message: &M, lists: &FormOptions) -> FormValues {
+        let mut values = FormValues::default();
+        values.set("name", name);
+        for leaf in self.leaves() {
+            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+            let texts = non_default_texts(leaf.key, message);
+            let texts = match widget {
+                Widget::Steps => texts
+                    .iter()
+                    .map(|text| lists.with_channel_names(text))
+                    .collect(),
+                _ => texts,
+            };
+            values.fill(&leaf.path, widget, texts);
+        }
+        values
+    }
+
+    /// Parses the form into a message. Invalid values are added to `problems` and omitted.
+    ///
+    /// Browsers normalize line endings, so a value that differs from `stored` only in those keeps
+    /// the stored text.
+    pub(crate) fn read(
+        &self,
+        values: &FormValues,
+        stored: Option<&M>,
+        problems: &mut Problems,
+    ) -> M {
+        let mut message = M::default();
+        for key in self.table.keys {
+            if let ValueType::Kind(_, case) = &key.value
+                && key.name == self.kind
+            {
+                (case.choose)(&mut message);
+            }
+        }
+        let filled =
+            stored.map(|stored| (stored, self.filled("", stored, &FormOptions::default())));
+        for leaf in self.leaves() {
+            // An untouched field keeps its stored value. An empty one leaves its key unset.
+            if let Some((stored, filled)) = &filled
+                && !non_default_texts::<M>(leaf.key, stored).is_empty()
+                && self.is_field_untouched(&leaf, values, filled)
+                && untouched::copy_stored(leaf.key, stored, &mut message)
+            {
+                continue;
+            }
+            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+            let mut texts = values.texts(&leaf.path, widget, leaf.key);
+            let kept = stored.map(|stored| leaf.key.texts(stored));
+            for text in &mut texts {
+                let mut kept = kept.iter().flatten();
+                if let Some(kept) = kept.find(|kept| given::normalize_line_endings(kept) == *text) {
+                    text.clone_from(kept);
+                }
+            }
+            for error in leaf.key.read(&texts, &mut message) {
+                let remedy = match widget {
+                    Widget::Steps => "enter a delay such as 15m and the channels to notify",
+                    _ => error.remedy,
+                };
+                problems.add(&leaf.path, error.message, remedy);
+            }
+        }
+        message
+    }
+
+    /// Builds the fields for display, each with its errors.
+    pub(crate) fn fields(
+        &self,
+        values: &FormValues,
+        lists: &FormOptions,
+        problems: &Problems,
+    ) -> Fields {
+        let mut leaves = self.leaves();
+        let mut groups: Vec<(&'static str, Vec<Leaf<M>>)> = Vec::new();
+        for group in self.layout.groups {
+            let mut own = Vec::new();
+            for look in group.fields {
+                if let Some(at) = leaves.iter().position(|leaf| leaf.path == look.path) {
+                    own.push(leaves.remove(at));
+                }
+            }
+            groups.push((group.title, own));
+        }
+        let (needed, others): (Vec<_>, Vec<_>) =
+            leaves.into_iter().partition(|leaf| leaf.key.required);
+        if let Some((_, first)) = groups.first_mut() {
+            first.extend(needed);
+        }
+        match groups
+            .iter_mut()
+            .find(|(title, _)| *title == ADVANCED_GROUP)
+        {
+            Some((_, more)) => more.extend(others),
+            None => groups.push((ADVANCED_GROUP, others)),
+        }
+        groups.retain(|(_, leaves)| !leaves.is_empty());
+
+        let paths: Vec<&String> = groups
+            .iter()
+            .flat_map(|(_, leaves)| leaves.iter().map(|leaf| &leaf.path))
+            .collect();
+        let has_no_field = |one: &&Problem| !paths.iter().any(|path| is_about(one, path));
+        let general_errors = problems.as_slice().iter().filter(has_no_field);
+        let general_errors = general_errors.map(format_problem_with_field).collect();
+        let first_invalid = paths
+            .iter()
+            .find(|path| problems.as_slice().iter().any(|one| is_about(one, path)));
+        let first = paths.first().filter(|_| values.is_blank());
+        let focused_path = first_invalid
+            .or(first)
+            .map_or_else(String::new, |path| (*path).clone());
+        let shown = groups.iter().map(|(title, leaves)| {
+            let field = |leaf: &Leaf<M>| Field {
+                begins: leaf.path == focused_path,
+                ..self.field(leaf, values, lists, problems)
+            };
+            let fields: Vec<Field> = leaves.iter().map(field).collect();
+            FieldGroup {
+                title,
+                open: fields.iter().any(|one| !one.wrong.is_empty())
+                    || leaves.iter().any(|leaf| self.is_set(leaf, values, lists)),
+                fields,
+            }
+        });
+        let mut groups: Vec<FieldGroup> = shown.collect();
+        if let (Some((at, look)), Some(first)) = (self.layout.selector(), groups.first_mut()) {
+            first
+                .fields
+                .insert(at.min(first.fields.len()), cases::selector(look, values));
+        }
+        Fields {
+            groups,
+            others: general_errors,
+        }
+    }
+
+    /// Whether a field differs from its default.
+    fn is_set(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> bool {
+        let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+        let texts = values.texts(&leaf.path, widget, leaf.key);
+        let all_regions =
+            matches!(leaf.key.value, ValueType::Regions(_)) && texts.len() == lists.regions.len();
+        let default = (leaf.key.default)(&M::default());
+        !texts.is_empty() && texts != [default] && !all_regions
+    }
+
+    fn field(
+        &self,
+        leaf: &Leaf<M>,
+        values: &FormValues,
+        lists: &FormOptions,
+        problems: &Problems,
+    ) -> Field {
+        let look = self.layout.look(&leaf.path);
+        let own = problems.as_slice().iter();
+        let own = own.filter(|one| is_about(one, &leaf.path));
+        let error = own.map(format_problem).collect::<Vec<_>>().join("\n");
+        let default = (leaf.key.default)(&M::default());
+        let like = look.map_or("", |look| look.like);
+        let input = self.input(leaf, values, lists);
+        Field {
+            id: leaf.path.replace('.', "-"),
+            label: look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned()),
+            hint: look
+                .and_then(|look| look.hint)
+                .unwrap_or(if leaf.path == NOTIFY.path {
+                    &lists.notify_hint
+                } else {
+                    leaf.key.help
+                })
+                .to_owned(),
+            like: if like.is_empty() { default } else { like }.to_owned(),
+            wrong: error,
+            begins: false,
+            derived_from: look.map_or("", |look| look.derived_from).replace('.', "-"),
+            wide: match &input {
+                Input::Line(..) => !look.is_some_and(|look| look.short) && !is_short(leaf.key),
+                Input::One(_) | Input::Colour(_) => false,
+                _ => true,
+            },
+            case: look.map_or("", |look| look.case),
+            // Only while the field is hidden: in a visible one, an empty value means UTC.
+            local_zone: look.is_some_and(|look| {
+                look.values == Values::TimeZones && cases::is_hidden(self.layout, look, values)
+            }),
+            input,
+            name: leaf.path.clone(),
+        }
+    }
+
+    fn input(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> Input {
+        let look = self.layout.look(&leaf.path);
+        let path = &leaf.path;
+        let line = || values.one(path).to_owned();
+        let value_source = look.map_or(Values::FromKey, |look| look.values);
+        match Widget::of(leaf.key, look) {
+            Widget::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
+            Widget::Line if value_source == Values::Colour => Input::Colour(line()),
+            Widget::Line if value_source == Values::Password => {
+                Input::Password(PasswordInput::of(values, path))
+            }
+            Widget::Line => Input::Line(line(), suggestions(value_source)),
+            Widget::Area => Input::Area(line()),
+            Widget::Lines if value_source == Values::Watched => {
+                let mut offered = offered_names(&values.lines(path), &lists.watched);
+                if path == dependency::FIELD {
+                    offered.names.retain(|(name, _)| name != values.one("name"));
+                }
+                Input::Names(line(), offered)
+            }
+            Widget::Lines => {
+                Input::Lines(line(), values.all(&given::multiline_field(path)).to_vec())
+            }
+            Widget::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
+            Widget::Steps => {
+                let names = lists.channels.iter().map(|(_, name)| name.clone());
+                let mut steps = values.steps(path);
+                steps.resize(steps.len() + SPARE_STEPS, Default::default());
+                Input::Steps(steps, names.collect())
+            }
+            Widget::One => {
+                let chosen = match values.one(path) {
+                    "" => (leaf.key.default)(&M::default()),
+                    chosen => chosen,
+                };
+                let mut all = offered(leaf.key, look, lists);
+                if value_source == Values::Channels {
+                    all.insert(0, (String::new(), "none".to_owned()));
+                }
+                Input::One(choices(all, &[chosen.to_owned()]))
+            }
+            Widget::Several => {
+                Input::Several(choices(offered(leaf.key, look, lists), values.all(path)))
+            }
+        }
+    }
+
+    /// The differences between the stored and the submitted message, labeled as in the form.
+    pub(crate) fn changes(
+        &self,
+        (stored_name, stored): (&str, &M),
+        (name, submitted): (&str, &M),
+        lists: &FormOptions,
+    ) -> Vec<OverwrittenField> {
+        let mut changes = Vec::new();
+        let mut note = |field: String, from: String, to: String| {
+            if from != to {
+                let or_none = |text: String| match text.as_str() {
+                    "" => "–".to_owned(),
+                    _ => text,
+                };
+                let (from, to) = (or_none(from), or_none(to));
+                changes.push(OverwrittenField { field, from, to });
+            }
+        };
+        let label = self.layout.look("name").map_or("Name", |look| look.label);
+        note(label.to_owned(), stored_name.to_owned(), name.to_owned());
+        for leaf in self.leaves() {
+            let look = self.layout.look(&leaf.path);
+            let label = look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned());
+            let said = |message: &M| {
+                let mut texts = leaf.key.texts(message);
+                if texts.is_empty() && look.is_none_or(|look| look.case.is_empty()) {
+                    texts.push((leaf.key.default)(message).to_owned());
+                }
+                let texts = texts.into_iter();
+                let texts: Vec<_> = texts.map(|text| without_secret(leaf.key, text)).collect();
+                match &leaf.key.value {
+                    ValueType::Steps(_) | ValueType::Names(_) | ValueType::Text(_) => {
+                        lists.with_channel_names(&texts.join(", "))
+                    }
+                    ValueType::Truth(_) if texts == ["true"] => "yes".to_owned(),
+                    ValueType::Truth(_) => "no".to_owned(),
+                    _ => texts.join(", "),
+                }
+            };
+            let (from, to) = (said(stored), said(submitted));
+            if from == to {
+                continue;
+            }
+            let called = |text: String, name: &str| match text.as_str() {
+                "" => text,
+                _ => name.to_owned(),
+            };
+            match &leaf.key.value {
+                // The text of an image or certificate is not readable.
+                ValueType::Image(_) => note(
+                    label,
+                    called(from, "current image"),
+                    called(to, "new image"),
+                ),
+                ValueType::Certificates(_) => {
+                    note(
+                        label,
+                        called(from, "current certificate"),
+                        called(to, "new certificate"),
+                    );
+                }
+                _ => note(label, from, to),
+            }
+        }
+        changes
+    }
+}
+
+/// How a form represents the values of a key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Widget {
+    Line,
+    Area,
+    Lines,
+    One,
+    Several,
+    Truth,
+    Steps,
+}
+
+impl Widget {
+    fn of<M>(key: &Key<M>, look: Option<&FieldLayout>) -> Self {
+        let of_channels = look.is_some_and(|look| look.values == Values::Channels);
+        match &key.value {
+            ValueType::Text(_) if of_channels => Self::One,
+            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Choices) => {
+                Self::One
+            }
+            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Multiline) => {
+                Self::Area
+            }
+            ValueType::Names(_) if of_channels => Self::Several,
+            ValueType::Name
+            | ValueType::Text(_)
+            | ValueType::Image(_)
+            | ValueType::TimeZone(_)
+            | ValueType::Secret(_)
+            | ValueType::Basic(_)
+            | ValueType::Duration(_)
+            | ValueType::Durations(_)
+            | ValueType::Count(_)
+            | ValueType::Joined(_)
+            | ValueType::Map(_)
+            | ValueType::Kind(..) => Self::Line,
+            ValueType::Body(_)
+            | ValueType::SecretBody(_)
+            | ValueType::Certificates(_)
+            | ValueType::PrivateKey(_) => Self::Area,
+            ValueType::Word(..) => Self::One,
+            ValueType::Words(..) | ValueType::Events(_) | ValueType::Regions(_) => Self::Several,
+            ValueType::Names(_)
+            | ValueType::Texts(_)
+            | ValueType::Labels(_)
+            | ValueType::RequestHeaders(_)
+            | ValueType::AnswerHeaders(_) => Self::Lines,
+            ValueType::Truth(_) => Self::Truth,
+            ValueType::Steps(_) => Self::Steps,
+        }
+    }
+}
+
+impl Field {
+    /// The common input attributes. They contain only key paths, so they need no escaping.
+    fn attributes(&self) -> String {
+        let mut text = format!("id=\"{}\"", self.id);
+        if self.begins {
+            text.push_str(" autofocus");
+        }
+        if !self.derived_from.is_empty() {
+            text.push_str(&format!(" data-made-of=\"{}\"", self.derived_from));
+        }
+        if self.local_zone {
+            text.push_str(" data-zone");
+        }
+        format!("{text}{} name=\"{}\"", self.described(), self.name)
+    }
+
+    fn described(&self) -> String {
+        let id = &self.id;
+        match (self.wrong.is_empty(), self.hint.is_empty()) {
+            (false, _) => format!(" aria-invalid=\"true\" aria-describedby=\"{id}-wrong\""),
+            (true, false) => format!(" aria-describedby=\"{id}-hint\""),
+            (true, true) => String::new(),
+        }
+    }
+}
+
+/// The values of a key, or none if it has its default.
+fn non_default_texts<M>(key: &Key<M>, message: &M) -> Vec<String> {
+    let texts = key.texts(message);
+    let default = (key.default)(message);
+    if texts == [default] {
+        Vec::new()
+    } else {
+        texts
+    }
+}
+
+/// Redacts a value for the list of changes, which shows only that a secret is new.
+fn without_secret<M>(key: &Key<M>, text: String) -> String {
+    let (name, secret) = match &key.value {
+        ValueType::Text(_)
+            if key.syntax == Syntax::ServerUrl && ServerUrl::contains_password(&text) =>
+        {
+            return url_like(&text);
+        }
+        ValueType::SecretBody(_) | ValueType::Secret(_) | ValueType::PrivateKey(_) => {
+            ("", text.as_str())
+        }
+        ValueType::Basic(_) => text.split_at(text.find(':').map_or(0, |colon| colon + 1)),
+        ValueType::RequestHeaders(_) => match text.split_once(": ") {
+            Some((name, value)) if is_secret_header(name) => (&text[..name.len() + 2], value),
+            Some(_) | None => return text,
+        },
+        _ => return text,
+    };
+    match secret {
+        MASK => text,
+        _ => format!("{name}new value"),
+    }
+}
+
+fn is_about(problem: &Problem, path: &str) -> bool {
+    let rest = problem.field.strip_prefix(path);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+}
+
+/// Formats a problem and its remedy for a form, without CLI flags.
+pub(crate) fn format_problem(problem: &Problem) -> String {
+    if problem.field.is_empty() {
+        return sentences(&problem.message, &problem.remedy);
+    }
+    let schedule = Spelling::of_remedy(&problem.remedy).filter(|_| problem.field == "cron");
+    // In the API, the name of the field is the subject.
+    let message = match problem.message.starts_with("is not ") {
+        true => format!("this {}", problem.message),
+        false => problem.message.clone(),
+    };
+    match (schedule, problem.remedy.as_str()) {
+        (Some(schedule), _) => format!("{message}; use {}", schedule.fields()),
+        (None, "") => message,
+        (None, remedy) => format!("{message}; {}", without_commands(remedy)),
+    }
+}
+
+/// Rewrites a remedy for the dashboard: removes flags and replaces commands with pages.
+fn without_commands(remedy: &str) -> String {
+    let remedy = keys::without_clearing_note(remedy)
+        .unwrap_or(remedy)
+        .replace("with `vigilmon channel add`", "under Alerts > Channels")
+        .replace("with `vigilmon member invite`", "under Settings > Members");
+    keys::without_flags(&remedy)
+}
+
+/// Formats a problem whose field is not in the form, prefixed with the field's name.
+fn format_problem_with_field(problem: &Problem) -> String {
+    match problem.field.as_str() {
+        "" => format_problem(problem),
+        field => format!("{field}: {}", format_problem(problem)),
+    }
+}
+
+/// An error that belongs to no field, and its remedy, as full sentences without backticks.
+pub(crate) fn sentences(message: &str, remedy: &str) -> String {
+    let sentence = |text: &str| {
+        // A name or an email address at the start keeps its case.
+        let first_word = text.split([' ', ',', ':']).next().unwrap_or_default();
+        let is_word = first_word.chars().all(|it| it.is_ascii_lowercase());
+        let mut text = text.trim_end_matches('.').replace('`', "");
+        if is_word && let Some(initial) = text.get_mut(..1) {
+            initial.make_ascii_uppercase();
+        }
+        text + "."
+    };
+    match remedy {
+        "" => sentence(message),
+        _ => format!(
+            "{} {}",
+            sentence(message),
+            sentence(&without_commands(remedy))
+        ),
+    }
+}
+
+/// Whether the key's values are short enough for a half-width field.
+fn is_short<M>(key: &Key<M>) -> bool {
+    matches!(
+        key.value,
+        ValueType::Duration(_) | ValueType::Durations(_) | ValueType::Count(_)
+    )
+}
+
+/// The values that a text field suggests.
+fn suggestions(values: Values) -> Vec<String> {
+    match values {
+        Values::Suggested(values) => values.iter().map(|value| (*value).to_owned()).collect(),
+        Values::TimeZones => jiff::tz::db()
+            .available()
+            .map(|zone| zone.to_string())
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The value and label of each option.
+fn offered<M>(
+    key: &Key<M>,
+    look: Option<&FieldLayout>,
+    lists: &FormOptions,
+) -> Vec<(String, String)> {
+    let labels = look.map_or(&[][..], |look| look.option_labels);
+    let word = |word: &&str| {
+        let name = labels.iter().find(|(known, _)| known == word);
+        let name = name.map_or(*word, |(_, name)| name);
+        ((*word).to_owned(), name.to_owned())
+    };
+    let words = |words: &[&str]| words.iter().map(word).collect();
+    match &key.value {
+        ValueType::Regions(_) => lists.regions.clone(),
+        ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
+        ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
+        _ if look.is_some_and(|look| look.values == Values::Channels) => lists.channels.clone(),
+        _ => labels.iter().map(|(value, _)| word(value)).collect(),
+    }
+}
+
+/// The names to suggest for a list of `[GROUP/]NAME[=PUBLIC NAME]` entries.
+fn offered_names(entries: &[String], watched: &[String]) -> SuggestedNames {
+    let names = entries.iter().map(|entry| EntryParts::of(entry).name);
+    let listed: BTreeSet<&str> = names.collect();
+    let all = watched.iter();
+    let (already_listed, others): (Vec<_>, Vec<_>) =
+        all.partition(|name| listed.contains(name.as_str()));
+    let more = others.len().saturating_sub(SUGGESTED_NAMES_MAX);
+    let others = others.into_iter().take(SUGGESTED_NAMES_MAX);
+    let others = others.map(|name| (name.clone(), false));
+    let already_listed = already_listed.into_iter().take(SUGGESTED_NAMES_MAX);
+    let already_listed = already_listed.map(|name| (name.clone(), true));
+    SuggestedNames {
+        names: others.chain(already_listed).collect(),
+        more,
+    }
+}
+
+/// The available options, followed by selected values that are no longer available.
+fn choices(offered: Vec<(String, String)>, chosen: &[String]) -> Vec<Choice> {
+    let gone = chosen
+        .iter()
+        .filter(|one| offered.iter().all(|(value, _)| value != *one));
+    let gone: Vec<_> = gone.map(|one| (one.clone(), one.clone())).collect();
+    let choice = |(value, name): (String, String)| Choice {
+        chosen: chosen.contains(&value),
+        value,
+        name,
+    };
+    offered.into_iter().chain(gone).map(choice).collect()
+}
+
+/// The default label of a key: `expect_status` becomes `Expect status`.
+pub(crate) fn title(name: &str) -> String {
+    let words = name.replace('_', " ");
+    let mut letters = words.chars();
+    let first = letters.next().map(|first| first.to_ascii_uppercase());
+    first.into_iter().chain(letters).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,100 @@
+//! The monitor and label inputs of filter forms: their syntax, suggestions and errors.
+
+use std::collections::BTreeMap;
+
+use vigilmon_api::api::{Resources, Viewer};
+use vigilmon_common::problem::Problems;
+
+use super::fields::{sentences, watched_names};
+
+/// The most names that a filter suggests. Others can be typed.
+const SUGGESTIONS_MAX: usize = 200;
+
+/// Parses comma-separated `key=value` pairs. A comma that no `key=` follows is part of the value.
+pub(crate) fn parse_labels(text: &str, problems: &mut Problems) -> BTreeMap<String, String> {
+    let mut pairs: Vec<String> = Vec::new();
+    for part in text.split(',').filter(|part| !part.trim().is_empty()) {
+        match pairs.last_mut() {
+            Some(last) if !part.contains('=') => last.extend([",", part]),
+            _ => pairs.push(part.to_owned()),
+        }
+    }
+    let mut labels = BTreeMap::new();
+    for pair in &pairs {
+        let trimmed = pair
+            .split_once('=')
+            .map(|(key, value)| (key.trim(), value.trim()));
+        let Some((key, value)) = trimmed.filter(|(key, _)| !key.is_empty()) else {
+            let message = format!("“{}” is not a valid label", pair.trim());
+            problems.add("label", message, "use key=value, such as team=web");
+            continue;
+        };
+        let previous = labels.insert(key.to_owned(), value.to_owned());
+        if previous.is_some_and(|previous| previous != value) {
+            let message = format!("the label “{key}” has two different values");
+            problems.add("label", message, "remove one of them");
+        }
+    }
+    labels
+}
+
+/// The name of the monitor or heartbeat with this ID or name. An exact match overrides one that
+/// differs in case. An unknown reference is returned unchanged, for validation to report.
+pub(crate) fn watched_name(ctx: &Viewer, reference: &str) -> String {
+    let monitor = ctx.monitor(reference).map(|one| one.spec.name.to_string());
+    let heartbeat = |_| {
+        ctx.heartbeat(reference)
+            .map(|one| one.spec.name.to_string())
+    };
+    monitor.or_else(heartbeat).unwrap_or_else(|_| {
+        let (directory, folded) = (ctx.resources(), reference.to_lowercase());
+        let found = watched_names(&directory).find(|name| name.to_lowercase() == folded);
+        found.unwrap_or_else(|| reference.to_owned())
+    })
+}
+
+pub(crate) fn suggested_names(directory: &Resources) -> Vec<String> {
+    watched_names(directory).take(SUGGESTIONS_MAX).collect()
+}
+
+/// The problems with a filter form, for `pages/filters.html`.
+pub(crate) struct FilterErrors(pub(crate) Problems);
+
+impl FilterErrors {
+    pub(crate) fn messages(&self) -> Vec<String> {
+        let problems = self.0.as_slice().iter();
+        problems
+            .map(|one| sentences(&one.message, &one.remedy))
+            .collect()
+    }
+
+    /// The attributes that mark an input as invalid, if it is.
+    pub(crate) fn attributes(&self, field: &str) -> &'static str {
+        match self.0.as_slice().iter().any(|one| one.field == field) {
+            true => " aria-invalid=\"true\" aria-describedby=\"filter-errors\"",
+            false => "",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_are_separated_by_commas_that_precede_a_key() {
+        let mut problems = Problems::none();
+        let labels = parse_labels(" team = web, zones=a,b ,", &mut problems);
+        let pairs: Vec<_> = labels
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
+        assert_eq!(pairs, ["team=web", "zones=a,b"]);
+        assert!(problems.is_empty());
+        for invalid in ["team", "=web", "team=a, team=b"] {
+            let mut problems = Problems::none();
+            parse_labels(invalid, &mut problems);
+            assert_eq!(problems.as_slice().len(), 1, "{invalid}");
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! The page shared by the create and edit forms: breadcrumbs, validation errors and edit conflicts.
+//!
+//! [`FormRequest`] has the common handling. Each resource builds and saves its own draft.
+
+use askama::Template;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use vigilmon_api::api;
+use vigilmon_api::api::{ApiError, Editor, Viewer};
+use vigilmon_common::problem::Problems;
+
+use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField};
+use crate::pages::monitors::monitor::preview::Preview;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
+
+/// The maximum form size in bytes. A status page's form is the largest: up to 134 kB for the base64
+/// logo and 240 kB for 200 entries, and URL encoding triples every byte that is not ASCII
+/// alphanumeric.
+pub(crate) const FORM_MAX: usize = 1280 * 1024;
+
+/// The form action that carries the input over to the form of another type, without saving.
+pub(crate) const FILL: &str = "fill";
+
+/// A link to a dashboard page.
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub(crate) path: String,
+    pub(crate) name: String,
+    /// Whether the link points to the current page.
+    pub(crate) here: bool,
+    /// The heading under which a list of types offers it. Empty in a list without groups.
+    pub(crate) group: &'static str,
+}
+
+impl Link {
+    pub(crate) fn to(path: impl Into<String>, name: impl Into<String>) -> Self {
+        Self {
+            path: path.into(),
+            name: name.into(),
+            here: false,
+            group: "",
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/forms/form.html", blocks = ["main"])]
+pub(crate) struct FormPage {
+    pub(crate) frame: Frame,
+    /// The breadcrumbs.
+    pub(crate) above: Vec<Link>,
+    /// Links to the forms of other types.
+    pub(crate) kinds: Vec<Link>,
+    /// The path that the form posts to.
+    pub(crate) action: String,
+    /// The name and value of each hidden input.
+    pub(crate) hidden: Vec<(&'static str, String)>,
+    pub(crate) fields: Fields,
+    /// Whether the form is displayed again with errors.
+    pub(crate) refused: bool,
+    /// Concurrent changes that saving would overwrite.
+    pub(crate) over: Vec<OverwrittenField>,
+    /// Whether the object can be tested before it is saved.
+    pub(crate) can_try: bool,
+    /// The placeholder for streamed results, during a test.
+    pub(crate) rows: Option<&'static str>,
+    /// The policy simulation of an edited monitor, if it was requested.
+    pub(crate) preview: Option<Preview>,
+}
+
+impl FormPage {
+    /// The links to the forms of other types, by group.
+    fn kind_groups(&self) -> Vec<&[Link]> {
+        self.kinds.chunk_by(|a, b| a.group == b.group).collect()
+    }
+
+    pub(crate) fn respond(&self, wanted: &RenderMode) -> Response {
+        let response = wanted.respond(&self.frame, self, &self.as_main());
+        let status = match (self.refused, self.over.is_empty()) {
+            (true, _) => StatusCode::UNPROCESSABLE_ENTITY,
+            (false, false) => StatusCode::CONFLICT,
+            // Keep the status, which may be 304.
+            (false, true) => return response,
+        };
+        (status, response).into_response()
+    }
+
+    /// Only monitors can be tested, and only stored ones have results to replay.
+    fn can_preview(&self) -> bool {
+        self.can_try && self.action.ends_with("/edit")
+    }
+
+    /// The path of the parent page.
+    fn back(&self) -> &str {
+        self.above.last().map_or("/", |link| &link.path)
+    }
+}
+
+/// A stored object that prefills a form.
+pub(crate) struct Stored<M> {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) message: M,
+    pub(crate) version: u64,
+    /// The path of the object's page.
+    pub(crate) page: String,
+    /// The path of its edit form.
+    pub(crate) form: String,
+}
+
+/// Whether a form creates or edits an object.
+pub(crate) enum FormMode<M> {
+    New {
+        heading: &'static str,
+        /// The path of the form.
+        form: String,
+        /// Links to the forms of other types.
+        kinds: Vec<Link>,
+        /// The ID and settings of the object being duplicated.
+        like: Option<(String, M)>,
+    },
+    Edited(Stored<M>),
+}
+
+/// A request to display or submit a form.
+pub(crate) struct FormRequest<'a, M: 'static> {
+    pub(crate) pages: &'a Pages,
+    pub(crate) ctx: &'a Editor,
+    pub(crate) render_mode: RenderMode,
+    /// The active navigation item.
+    pub(crate) here: &'static str,
+    /// The page that lists objects of this type.
+    pub(crate) list: Link,
+    pub(crate) can_try: bool,
+    pub(crate) form: Form<M>,
+    pub(crate) mode: FormMode<M>,
+    /// Reads the current version of an object.
+    pub(crate) load: fn(&Viewer, &str) -> api::Result<Stored<M>>,
+}
+
+impl<M: Default + 'static> FormRequest<'_, M> {
+    fn lists(&self) -> FormOptions {
+        let directory = self.ctx.resources();
+        let lists = FormOptions::of(&directory, self.form.layout);
+        match &self.mode {
+            FormMode::New { .. } => lists,
+            FormMode::Edited(stored) => lists.without_dependents(&directory, &stored.id),
+        }
+    }
+
+    pub(crate) fn filled(&self, stored: &Stored<M>) -> FormValues {
+        let lists = self.lists();
+        let mut values = self.form.filled(&stored.name, &stored.message, &lists);
+        values.set("version", stored.version.to_string());
+        values
+    }
+
+    /// Responds with the form in its initial state.
+    pub(crate) fn initial_response(&self) -> Response {
+        match &self.mode {
+            FormMode::New { .. } => self.prefilled_response(&FormValues::default()),
+            FormMode::Edited(stored) => self.respond(&self.filled(stored), &Problems::none()),
+        }
+    }
+
+    /// The form of a new object, filled with a proposal.
+    pub(crate) fn prefilled_response(&self, proposal: &FormValues) -> Response {
+        let mut page = self.page(proposal, &Problems::none());
+        page.fields.focus_first();
+        page.respond(&self.render_mode)
+    }
+
+    pub(crate) fn respond(&self, values: &FormValues, problems: &Problems) -> Response {
+        self.page(values, problems).respond(&self.render_mode)
+    }
+
+    pub(crate) fn page(&self, values: &FormValues, problems: &Problems) -> FormPage {
+        let mut above = vec![self.list.clone()];
+        let mut hidden = Vec::new();
+        let (heading, action, kinds) = match &self.mode {
+            FormMode::New {
+                heading,
+                form,
+                kinds,
+                like,
+            } => {
+                hidden.extend(like.iter().map(|(id, _)| ("like", id.clone())));
+                ((*heading).to_owned(), form, kinds.clone())
+            }
+            FormMode::Edited(stored) => {
+                hidden.push(("version", values.one("version").to_owned()));
+                above.push(Link::to(&stored.page, &stored.name));
+                (format!("Edit {}", stored.name), &stored.form, Vec::new())
+            }
+        };
+        let mut fields = self.form.fields(values, &self.lists(), problems);
+        let project = self.ctx.project_settings();
+        fields.show_minimum_interval(self.form.layout, &project);
+        fields.show_recipient_restriction(&project);
+        FormPage {
+            frame: Frame::new(self.pages, self.ctx, self.here, &heading),
+            above,
+            kinds,
+            action: action.clone(),
+            hidden,
+            fields,
+            refused: !problems.is_empty(),
+            over: Vec::new(),
+            can_try: self.can_try,
+            rows: None,
+            preview: None,
+        }
+    }
+
+    /// Parses the submitted values. Invalid ones are added to `problems`.
+    pub(crate) fn read(&self, values: &FormValues, problems: &mut Problems) -> M {
+        let stored = match &self.mode {
+            FormMode::New { like, .. } => like.as_ref().map(|(_, message)| message),
+            FormMode::Edited(stored) => Some(&stored.message),
+        };
+        self.form.read(values, stored, problems)
+    }
+
+    /// Redirects to the object without saving it, if the form was submitted unchanged.
+    pub(crate) fn skip_untouched(&self, values: &FormValues) -> Option<Response> {
+        let FormMode::Edited(stored) = &self.mode else {
+            return None;
+        };
+        let is_untouched = self.form.is_untouched(values, &self.filled(stored));
+        (is_untouched && values.one("name") == stored.name).then(|| see_other(&stored.page))
+    }
+
+    /// Whether the object changed after the form was loaded.
+    pub(crate) fn is_stale(&self, values: &FormValues) -> bool {
+        matches!(&self.mode, FormMode::Edited(stored) if stored.version != version(values))
+    }
+
+    /// The ID of the object to update.
+    pub(crate) fn edited_id(&self) -> Option<String> {
+        match &self.mode {
+            FormMode::Edited(stored) => Some(stored.id.clone()),
+            FormMode::New { .. } => None,
+        }
+    }
+
+    /// The name that was entered. An edit needs one too: the API would keep the stored name.
+    pub(crate) fn name(&self, values: &FormValues, problems: &mut Problems) -> String {
+        let name = values.one("name").trim();
+        if name.is_empty() && matches!(self.mode, FormMode::Edited(_)) {
+            problems.add("name", "must not be empty", "enter a name");
+        }
+        name.to_owned()
+    }
+
+    /// The response to a form that could not be saved. `submitted` is the parsed form.
+    pub(crate) fn refused(self, values: FormValues, submitted: &M, error: ApiError) -> PageResult {
+        match error {
+            ApiError::Conflict { .. } => self.conflict_response(values, submitted),
+            error => Ok(self.respond(&values, &field_problems(error)?)),
+        }
+    }
+
+    /// The form with the changes that saving it anyway would make to the current version.
+    pub(crate) fn conflict_response(self, mut values: FormValues, submitted: &M) -> PageResult {
+        let FormMode::Edited(stored) = &self.mode else {
+            return Ok(self.respond(&values, &Problems::none()));
+        };
+        let current = (self.load)(self.ctx, &stored.id)?;
+        let (from, to) = (current.name.as_str(), values.one("name").trim());
+        let over = self
+            .form
+            .changes((from, &current.message), (to, submitted), &self.lists());
+        if over.is_empty() {
+            // The concurrent edit saved the same values.
+            return Ok(see_other(&current.page));
+        }
+        values.set("version", current.version.to_string());
+        let about = FormMode::Edited(current);
+        let form_request = Self {
+            mode: about,
+            ..self
+        };
+        let page = form_request.page(&values, &Problems::none());
+        Ok(FormPage { over, ..page }.respond(&form_request.render_mode))
+    }
+}
+
+/// Calls `commit`, unless the form has `problems`. Then it fails with them and with those of `validate`.
+pub(crate) async fn submit<'a, X, R, T, V, C>(
+    ctx: &'a X,
+    problems: Problems,
+    request: R,
+    validate: impl FnOnce(&'a X, R) -> V,
+    commit: impl FnOnce(&'a X, R) -> C,
+) -> api::Result<T>
+where
+    V: Future<Output = api::Result<()>>,
+    C: Future<Output = api::Result<T>>,
+{
+    if problems.is_empty() {
+        return commit(ctx, request).await;
+    }
+    Err(api::merge_problems(problems, validate(ctx, request).await).into())
+}
+
+/// The version of the object that the form was filled with.
+pub(crate) fn version(values: &FormValues) -> u64 {
+    values.one("version").parse().unwrap_or_default()
+}
+
+/// The problems to show in a form that is displayed again with its input. Fails if the error is not
+/// about the input, for example if the object was deleted.
+pub(crate) fn field_problems(error: ApiError) -> api::Result<Problems> {
+    let mut problems = Problems::none();
+    match error {
+        ApiError::Invalid(found) => problems = found,
+        ApiError::Exists { .. } => problems.add("name", error.to_string(), "choose another name"),
+        ApiError::Rejected { message, hint } => problems.add("", message, hint),
+        ApiError::Unavailable(message) => problems.add("", message, "try again in a moment"),
+        _ => return Err(error),
+    }
+    Ok(problems)
+}

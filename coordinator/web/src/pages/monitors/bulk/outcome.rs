@@ -1,0 +1,64 @@
+//! The result of a bulk action, which the redirect passes to the overview in its URL.
+//!
+//! The URL holds only the action and numbers, so a crafted link cannot put text on the page.
+
+use vigilmon_common::plural::counted;
+
+use super::{Action, SELECTED_MAX};
+use crate::pages::components::params::Params;
+use crate::pages::monitors::overview::OverviewQuery;
+
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) changed: usize,
+    /// How many of the changed monitors no longer notify any channel.
+    pub(super) unrouted: usize,
+}
+
+/// The text of an [`Outcome`].
+pub(crate) struct Notice {
+    pub(crate) text: String,
+    pub(crate) unrouted: usize,
+}
+
+impl Outcome {
+    /// The path of the overview that shows this outcome.
+    pub(super) fn link(&self, action: Action, query: &OverviewQuery) -> String {
+        let path = query.link("/");
+        let separator = if path.contains('?') { '&' } else { '?' };
+        let link = format!(
+            "{path}{separator}done={}&changed={}",
+            action.as_str(),
+            self.changed
+        );
+        match self.unrouted {
+            0 => link,
+            count => format!("{link}&unrouted={count}"),
+        }
+    }
+
+    pub(super) fn notice(&self, action: Action) -> Option<Notice> {
+        let verb = match action {
+            Action::Pause => "Paused",
+            Action::Resume => "Resumed",
+            Action::Silence => "Silenced",
+            Action::Label => "Updated the labels of",
+            Action::Delete => "Deleted",
+        };
+        (1..=SELECTED_MAX).contains(&self.changed).then(|| Notice {
+            text: format!("{verb} {}.", counted(self.changed, "monitor")),
+            unrouted: self.unrouted.min(self.changed),
+        })
+    }
+}
+
+impl Notice {
+    /// Reads the parameters that [`Outcome::link`] adds.
+    pub(crate) fn read(params: &Params) -> Option<Self> {
+        let outcome = Outcome {
+            changed: params.one("changed").parse().unwrap_or_default(),
+            unrouted: params.one("unrouted").parse().unwrap_or_default(),
+        };
+        outcome.notice(Action::parse(params.one("done"))?)
+    }
+}

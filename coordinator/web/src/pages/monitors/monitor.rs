@@ -1,0 +1,370 @@
+//! The monitor page: status, history, response times, regions, recent failures and incidents.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{Path, Query, State};
+use vigilmon_api::api;
+use vigilmon_api::api::{RegionResult, Resources, Viewer};
+use vigilmon_common::annotations::Annotations;
+use vigilmon_common::certificate;
+use vigilmon_common::decide::{RegionView, Status, View, detection_time};
+use vigilmon_common::duration;
+use vigilmon_common::monitor::{Monitor, display_target};
+use vigilmon_common::name::Region;
+use vigilmon_common::notify::unheard::unheard;
+use vigilmon_common::result::{CheckResult, Observation};
+use vigilmon_common::time::Time;
+use vigilmon_proto::convert::monitor::spec_to_edit;
+use vigilmon_proto::keys::check::summary;
+use vigilmon_proto::keys::without_flags;
+
+use super::overview::rows;
+use crate::pages::alerts::silences::Silences;
+use crate::pages::components::dependencies::Dependencies;
+use crate::pages::components::format::{
+    HtmlTime, failing_since, format_latency, region_summary, status_reason, vote,
+};
+use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
+use crate::pages::components::phases::{Bars, Timing};
+use crate::pages::components::response_times::{PeriodQuery, Rendered};
+use crate::pages::components::uptime;
+use crate::pages::components::uptime::Figure;
+use crate::pages::incident::agent_name;
+use crate::pages::incidents::IncidentRow;
+use crate::pages::{Frame, PageResult, Pages, RenderMode};
+use crate::response::entity_tag;
+
+pub(crate) mod actions;
+pub(crate) mod form;
+mod layout;
+pub(crate) mod preview;
+mod warnings;
+
+/// The number of results in each region's bar chart.
+pub(crate) const BARS: usize = 60;
+/// The maximum number of results to read across all regions.
+const RESULTS_MAX: usize = 1000;
+/// The maximum age of the results to read.
+const LOOK_BACK: Duration = Duration::from_hours(24);
+/// The maximum number of distinct failures shown.
+const FAILURES_SHOWN: usize = 8;
+/// The label of the hint among a result's details.
+pub(crate) const HINT: &str = "Hint";
+const INCIDENTS_SHOWN: usize = 10;
+
+struct RegionRow {
+    vote: &'static str,
+    name: String,
+    said: String,
+    seen: Option<HtmlTime>,
+    timing: Option<Timing>,
+    bars: Bars,
+}
+
+/// The checks that failed for one reason, with the details of the latest one.
+struct Failure {
+    key: String,
+    outcome: &'static str,
+    regions: Vec<String>,
+    count: usize,
+    agent: String,
+    first: HtmlTime,
+    at: HtmlTime,
+    took: String,
+    reason: String,
+    facts: Vec<(&'static str, String)>,
+    excerpt: String,
+}
+
+/// The expiry of the monitor's certificate or domain.
+struct Expiry {
+    label: &'static str,
+    /// Such as `83 days`.
+    remaining: String,
+    /// The date and, unless it is the target's own certificate, whose it is.
+    detail: String,
+}
+
+impl Expiry {
+    fn of(view: &View, now: Time) -> Option<Self> {
+        let (label, end) = match view.domain_expires_at {
+            Some(end) => ("Domain expiry", end),
+            None => ("Certificate expiry", view.certificate_expires_at?),
+        };
+        let date = end.to_date();
+        Some(Self {
+            label,
+            remaining: match certificate::time_left(end, now) {
+                Some(left) => format!("in {left}"),
+                None if end <= now => "expired".to_owned(),
+                None => "within a day".to_owned(),
+            },
+            detail: match view.certificate_name.as_str() {
+                "" => date,
+                name => format!("{date} ({name})"),
+            },
+        })
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/monitors/monitor.html", blocks = ["main"])]
+struct MonitorPage {
+    frame: Frame,
+    silences: Silences,
+    id: String,
+    name: String,
+    kind: &'static str,
+    target: String,
+    status: &'static str,
+    failing: bool,
+    since: HtmlTime,
+    duration: HtmlTime,
+    why: String,
+    /// Whether no channel is notified when the monitor is down.
+    unheard: bool,
+    /// The open incident.
+    incident: Option<String>,
+    rule: String,
+    every: String,
+    timeout: String,
+    severity: &'static str,
+    assertions_label: &'static str,
+    assertions: Vec<String>,
+    /// The label and value of each setting that differs from its default.
+    settings: Vec<(String, String)>,
+    annotations: Annotations,
+    dependencies: Dependencies,
+    warnings: Vec<warnings::Warning>,
+    history: HistoryBar,
+    response_time: Option<String>,
+    expiry: Option<Expiry>,
+    /// The longest time from an outage to its alert.
+    detection: Option<String>,
+    labels: Vec<String>,
+    uptime: Vec<Figure>,
+    regions: Vec<RegionRow>,
+    response_times: Rendered,
+    /// How many results were searched for failures.
+    checks: usize,
+    failures: Vec<Failure>,
+    incidents: Vec<IncidentRow>,
+}
+
+/// The page of a monitor, by id or name.
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    Query(query): Query<PeriodQuery>,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "monitor", "Monitor");
+    let monitor = ctx.monitor(&reference)?;
+    let response_times = pages.charts.of(&ctx, &monitor, &query).await?;
+    let page = build_page(frame, &ctx, &monitor, response_times).await?;
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+async fn build_page(
+    frame: Frame,
+    ctx: &Viewer,
+    monitor: &Monitor,
+    response_times: Rendered,
+) -> api::Result<MonitorPage> {
+    let view = ctx.view(monitor.id).await?;
+    let now = ctx.now();
+    let results = results(ctx, monitor, now).await?;
+    let incidents = ctx
+        .incidents_behind(Some(monitor.id), None, false, INCIDENTS_SHOWN)
+        .await?;
+    let history = HistoryBars::load(ctx, &[monitor.id])
+        .await?
+        .take(monitor.id);
+    let readings = ctx.readings().read().get(&monitor.id).copied();
+    let uptimes = ctx.uptime_lately(&[monitor.id]);
+    let silences = Silences::active(ctx, Some(monitor.into()));
+    let dependencies = Dependencies::of(ctx, monitor.id);
+    let directory = ctx.resources();
+    let spec = &monitor.spec;
+    let since = failing_since(&view).unwrap_or(view.since);
+    let assigned = match view.eligible_regions() {
+        0 => spec.regions.len(),
+        eligible => eligible,
+    };
+    let labels = spec
+        .labels
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"));
+    let masked = spec_to_edit(spec);
+    let settings = summary::settings(&masked).into_iter();
+    let settings = settings.map(|(key, value)| (layout::label(key), value));
+    Ok(MonitorPage {
+        frame,
+        silences,
+        id: monitor.id.to_string(),
+        name: spec.name.to_string(),
+        kind: spec.kind.as_str(),
+        target: display_target(&spec.kind.target(), spec.invert),
+        status: view.status.as_str(),
+        failing: failing_since(&view).is_some(),
+        since: HtmlTime::at(since),
+        duration: HtmlTime::ongoing(since),
+        why: why(&view, &directory),
+        unheard: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
+        incident: view.incident.map(|id| id.to_string()),
+        rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
+        every: duration::format(spec.interval),
+        timeout: duration::format(spec.timeout),
+        severity: spec.severity.as_str(),
+        assertions_label: summary::assertions_label(&masked),
+        assertions: summary::assertions(&masked),
+        settings: settings.collect(),
+        annotations: spec.annotations.clone(),
+        dependencies,
+        warnings: warnings::of(spec, &view, &directory),
+        history,
+        response_time: readings.and_then(|it| it.response_time).map(format_latency),
+        expiry: Expiry::of(&view, now),
+        detection: detection_time(spec, &view).map(duration::format),
+        labels: labels.collect(),
+        uptime: uptime::figures(uptimes.get(&monitor.id)),
+        regions: regions(&view, &results, &directory, now),
+        response_times,
+        checks: results.len(),
+        failures: failures(&results, &directory),
+        incidents: incidents
+            .iter()
+            .map(|one| IncidentRow::of(one, &directory))
+            .collect(),
+    })
+}
+
+/// The last results, newest first.
+async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<RegionResult>> {
+    let spec = &monitor.spec;
+    let wanted = BARS * spec.regions.len();
+    let back = spec
+        .interval
+        .saturating_mul(u32::try_from(BARS).unwrap_or(u32::MAX));
+    // Some scheduled checks are skipped, so look further back.
+    let from = now - back.saturating_mul(2).min(LOOK_BACK);
+    let limit = wanted.min(RESULTS_MAX);
+    ctx.results(monitor, None, (from, Time::FAR_FUTURE), limit)
+        .await
+}
+
+/// The reason for the status, in one line.
+fn why(view: &View, directory: &Resources) -> String {
+    if view.regions.iter().any(|it| vote(it.standing) == "down") {
+        let failures = rows::why(view, &|region: &Region| directory.display_name(region));
+        return format!("{failures}; quorum is {}", view.required);
+    }
+    match (view.status, view.reason.is_empty()) {
+        (_, false) => status_reason(view),
+        (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
+        (_, true) => format!("no region votes down; quorum is {}", view.required),
+    }
+}
+
+fn regions(
+    view: &View,
+    results: &[RegionResult],
+    directory: &Resources,
+    now: Time,
+) -> Vec<RegionRow> {
+    let mut by_region: BTreeMap<&Region, Vec<&CheckResult>> = BTreeMap::new();
+    for one in results {
+        by_region.entry(&one.region).or_default().push(&one.result);
+    }
+    let longest = results.iter().map(|one| one.result.took).max();
+    let longest = longest.unwrap_or_default();
+    let row = |region: &RegionView| {
+        let own = by_region.get(&region.region).map_or(&[][..], Vec::as_slice);
+        RegionRow {
+            vote: vote(region.standing),
+            name: directory.display_name(&region.region),
+            said: region_summary(region),
+            seen: region.age.map(|age| HtmlTime::ago(now - age)),
+            timing: own.first().map(|newest| Timing::of(newest, longest)),
+            bars: Bars::of(own, longest),
+        }
+    };
+    view.regions.iter().map(row).collect()
+}
+
+/// Groups the results that failed or were degraded by their reason. `results` are newest first.
+fn failures(results: &[RegionResult], directory: &Resources) -> Vec<Failure> {
+    let mut failures: Vec<Failure> = Vec::new();
+    for RegionResult { region, result } in results {
+        let Some(reason) = result.outcome.reason().map(ToString::to_string) else {
+            continue;
+        };
+        let outcome = result.outcome.kind().as_str();
+        let (region, at) = (directory.display_name(region), HtmlTime::at(result.started));
+        let same = failures
+            .iter()
+            .position(|it| it.outcome == outcome && it.reason == reason);
+        if let Some(index) = same {
+            let failure = &mut failures[index];
+            failure.count += 1;
+            failure.first = at;
+            if let Err(place) = failure.regions.binary_search(&region) {
+                failure.regions.insert(place, region);
+            }
+        } else if failures.len() < FAILURES_SHOWN {
+            let observation = result.observation.as_deref();
+            failures.push(Failure {
+                key: format!("{outcome}-{}", entity_tag(&reason).trim_matches('"')),
+                outcome,
+                regions: vec![region],
+                count: 1,
+                agent: agent_name(result.agent, directory),
+                first: at,
+                at,
+                took: format_latency(result.took),
+                reason,
+                facts: observation.map(facts).unwrap_or_default(),
+                excerpt: observation.map_or_else(String::new, |o| o.body_excerpt.clone()),
+            });
+        }
+    }
+    failures
+}
+
+pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
+    let mut facts = Vec::new();
+    if !observation.hint.is_empty() {
+        facts.push((HINT, without_flags(&observation.hint)));
+    }
+    if let Some(status) = observation.status_code {
+        facts.push(("Status", status.to_string()));
+    }
+    if !observation.address.is_empty() {
+        facts.push(("Address", observation.address.clone()));
+    }
+    facts.extend(
+        observation
+            .redirects
+            .iter()
+            .map(|to| ("Redirected to", to.clone())),
+    );
+    facts.extend(
+        observation
+            .assertions
+            .iter()
+            .map(|one| ("Assertion", one.clone())),
+    );
+    if let Some(end) = observation.certificate_not_after {
+        facts.push(("Certificate expires", end.to_rfc3339()));
+    }
+    facts
+}
+
+/// The path of a monitor's page.
+pub(crate) fn path(id: impl Display) -> String {
+    format!("/monitors/{id}")
+}

@@ -1,0 +1,50 @@
+//! The actions on a monitor's page: pause, resume, silence and delete.
+
+use axum::Form;
+use axum::extract::Path;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::Editor;
+
+use super::path;
+use crate::pages::alerts::silences::silence_for_an_hour;
+use crate::pages::{PageResult, see_other, unconfirmed, unknown};
+
+/// The confirmation checkbox of a delete form.
+#[derive(Deserialize)]
+pub(crate) struct ConfirmationForm {
+    #[serde(default)]
+    sure: String,
+}
+
+impl ConfirmationForm {
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.sure == "yes"
+    }
+}
+
+/// Performs an action and redirects to the monitor's page.
+pub(crate) async fn act(
+    ctx: Editor,
+    Path((reference, action)): Path<(String, String)>,
+    Form(form): Form<ConfirmationForm>,
+) -> PageResult {
+    let monitor = ctx.monitor(&reference)?;
+    let r#ref = monitor.id.to_string();
+    match action.as_str() {
+        "pause" => {
+            api::monitor::pause(&ctx, request!(PauseMonitorRequest { r#ref })).await?;
+        }
+        "resume" => {
+            api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
+        }
+        "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
+        "remove" if !form.is_confirmed() => return Ok(unconfirmed("monitor")),
+        "remove" => {
+            api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
+            return Ok(see_other("/"));
+        }
+        _ => return Ok(unknown("action")),
+    }
+    Ok(see_other(&path(monitor.id)))
+}

@@ -1,0 +1,158 @@
+//! The layouts of the monitor forms. The fields of a check type come from its key table. The other
+//! fields are the same for all types.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use vigilmon_proto::keys::ValueType;
+use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
+
+use crate::pages::forms::fields::{
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, look, sentences, title,
+};
+
+/// The name of the HTTP form that has the assertions on the body at the top.
+pub(super) const KEYWORD: &str = "keyword";
+
+const INCIDENTS: Group = Group {
+    title: "Regions and incidents",
+    fields: &[
+        look("regions", "Regions").hint("Select none to use all existing regions."),
+        look("quorum", "Quorum")
+            .short()
+            .hint("Regions that must agree: majority, any, all or a number."),
+        look("regional_after", "Regional incident delay")
+            .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
+        look("failures", "Consecutive failures")
+            .hint("Failed checks, one second apart, before a region votes down."),
+        look("successes", "Consecutive successes")
+            .hint("Successful checks before a region votes up again."),
+        look("timeout", "Timeout")
+            .like("10s")
+            .hint("Time limit for the entire check."),
+    ],
+};
+
+const ADVANCED: Group = Group {
+    title: "Advanced",
+    fields: &[
+        look("invert", "Invert the result")
+            .hint("The monitor is down while the check succeeds. Use this for a port that must stay closed."),
+        look("labels", "Labels")
+            .like("team=web")
+            .hint("One key=value pair per line. Used for routing and filtering."),
+    ],
+};
+
+/// The layout of a check type, or of [`KEYWORD`].
+pub(super) fn of(name: &str) -> &'static Layout {
+    static LAYOUTS: LazyLock<BTreeMap<&str, Layout>> = LazyLock::new(|| {
+        let keyword = CheckType::named("http").map(|http| (KEYWORD, keyword_layout(http)));
+        let types = CheckType::all().map(|one| (one.name, layout(one, &[])));
+        types.chain(keyword).collect()
+    });
+    LAYOUTS.get(name).unwrap_or(&LAYOUTS["http"])
+}
+
+fn keyword_layout(http: CheckType) -> Layout {
+    layout(http, &["contains", "json"])
+}
+
+/// `promoted` lists keys that are moved from their section to the top. Layouts are built once, so
+/// their parts are leaked.
+fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
+    let section = |key: &SpecKey| match promoted.contains(&key.name) {
+        true => "",
+        false => key.presentation.section,
+    };
+    let looks = |title: &str| {
+        let keys = check_type.table.keys.iter();
+        let mut keys: Vec<_> = keys.filter(|key| section(key) == title).collect();
+        if !title.is_empty()
+            && let Some(first) = keys.iter().position(|key| is_half_width(key))
+        {
+            // Half-width fields share a row only if they are adjacent, so they follow the first one.
+            keys[first..].sort_by_key(|key| !is_half_width(key));
+        }
+        let looks = keys.into_iter().map(|key| field_layout(check_type, key));
+        looks.collect::<Vec<_>>()
+    };
+    let example = match check_type.name {
+        "http" => "my-site",
+        _ => "my-server",
+    };
+    let mut first = vec![look("name", "Name").like(example).hint("")];
+    first.extend(looks(""));
+    first.extend([
+        look("every", "Interval")
+            .like("30s")
+            .check_interval()
+            .hint("Time between checks in each region."),
+        look("down_after", "Alert after being down for")
+            .hint("Shorter outages are ignored. Example: 3m."),
+        look("severity", "Severity").hint("Severity of this monitor's incidents."),
+        NOTIFY,
+    ]);
+    let mut groups = vec![Group {
+        title: "",
+        fields: first.leak(),
+    }];
+    for title in check_type.table.keys.iter().map(section) {
+        if groups.iter().all(|group| group.title != title) {
+            let looks = looks(title).leak();
+            groups.push(Group {
+                title,
+                fields: looks,
+            });
+        }
+    }
+    groups.sort_by_key(|group| group.title == CONNECTION);
+    groups.extend([INCIDENTS, DEPENDENCIES, ANNOTATIONS, ADVANCED]);
+    Layout {
+        groups: groups.leak(),
+    }
+}
+
+fn field_layout(check_type: CheckType, key: &SpecKey) -> FieldLayout {
+    let shown = &key.presentation;
+    let path = format!("{}.{}", check_type.name, key.name);
+    let hint = shown.hint.unwrap_or_else(|| sentences(key.help, "").leak());
+    FieldLayout {
+        short: shown.short,
+        ..look(path.leak(), label(key).leak())
+            .like(shown.example)
+            .hint(hint)
+    }
+}
+
+/// The label of a key in forms and on the monitor page.
+pub(super) fn label(key: &SpecKey) -> String {
+    match key.presentation.label {
+        "" => title(key.name),
+        label => label.to_owned(),
+    }
+}
+
+const fn is_half_width(key: &SpecKey) -> bool {
+    key.presentation.short
+        || matches!(
+            key.value,
+            ValueType::Duration(_)
+                | ValueType::Durations(_)
+                | ValueType::Count(_)
+                | ValueType::Word(..)
+        )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_required_oauth_fields_precede_the_optional_ones() {
+        let mut groups = of("http").groups.iter();
+        let oauth = groups.find(|group| group.title == "OAuth2").unwrap();
+        let paths: Vec<_> = oauth.fields.iter().map(|look| look.path).collect();
+        assert_eq!(paths[..2], ["http.oauth_token_url", "http.oauth_client"]);
+    }
+}

@@ -1,0 +1,81 @@
+//! Conditions that make a monitor's alerts late, missing or unreliable.
+
+use vigilmon_api::api::Resources;
+use vigilmon_common::decide::{Status, View, quorum_advice};
+use vigilmon_common::duration;
+use vigilmon_common::incident::Standing;
+use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::plural::counted;
+use vigilmon_proto::keys::without_flags;
+
+use crate::pages::components::code_spans::CodeSpans;
+
+pub(super) struct Warning {
+    pub(super) title: &'static str,
+    pub(super) text: CodeSpans,
+}
+
+pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<Warning> {
+    let flapping = view.flap_hold.map(|hold| {
+        format!(
+            "the status changed repeatedly within an hour, so an incident is resolved only after \
+             the monitor has been up for {}",
+            duration::format(hold)
+        )
+    });
+    let all = [
+        ("Flapping", flapping),
+        ("Quorum warning", quorum_advice(spec, Some(view))),
+        ("Regions", declined_regions(view, directory)),
+        ("Quorum warning", missing_votes(view, directory)),
+    ];
+    let of_check = spec.check_warnings().into_iter();
+    let active = spec
+        .regions
+        .iter()
+        .filter(|_| view.status != Status::Paused);
+    let capacity = active.map(|region| directory.capacity_warning(region, 0));
+    all.into_iter()
+        .chain(capacity.map(|text| ("Capacity warning", text)))
+        .chain(of_check.map(|text| ("Check warning", Some(without_flags(&text)))))
+        .filter_map(|(title, text)| {
+            Some(Warning {
+                title,
+                text: CodeSpans::new(text?),
+            })
+        })
+        .collect()
+}
+
+fn declined_regions(view: &View, directory: &Resources) -> Option<String> {
+    let declined = view.regions.iter().filter(|it| it.declines);
+    let names: Vec<String> = declined
+        .map(|it| directory.display_name(&it.region))
+        .collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "the quorum does not count {}, which cannot check this monitor",
+            names.join(", ")
+        )
+    })
+}
+
+/// Only while the other regions still decide. Otherwise, the status explains it.
+fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
+    let missing: Vec<String> = view
+        .regions
+        .iter()
+        .filter(|it| !it.declines)
+        .filter(|it| matches!(it.standing, Standing::Stale | Standing::Abstaining))
+        .map(|it| directory.display_name(&it.region))
+        .collect();
+    let is_decided = !matches!(view.status, Status::Unknown | Status::Paused);
+    (is_decided && !missing.is_empty()).then(|| {
+        format!(
+            "no vote from {}, which leaves {} for a quorum of {}",
+            missing.join(", "),
+            counted(view.eligible_regions() - missing.len(), "region"),
+            view.required
+        )
+    })
+}

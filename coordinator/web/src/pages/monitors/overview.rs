@@ -1,0 +1,153 @@
+//! The overview: the list of monitors with its filters, and a summary of the heartbeats.
+
+use askama::Template;
+use axum::extract::State;
+use vigilmon_api::api::Viewer;
+use vigilmon_common::decide::{Status, StatusSummary};
+
+use self::controls::Controls;
+pub(crate) use self::query::{OverviewQuery, label};
+use self::rows::Section;
+use super::bulk::Notice;
+use super::first_steps::FirstSteps;
+use crate::pages::alerts::silences::Silences;
+use crate::pages::components::list::{ListControls, count_phrase};
+use crate::pages::components::params::Params;
+use crate::pages::components::system_incidents::SystemIncidents;
+use crate::pages::components::uptime;
+use crate::pages::heartbeats;
+use crate::pages::heartbeats::Summary;
+use crate::pages::{Frame, PageResult, Pages, RenderMode};
+
+mod causes;
+mod controls;
+mod order;
+mod query;
+pub(crate) mod rows;
+mod selection;
+
+/// The states that the list can be filtered by, the worst first.
+pub(crate) const STATUSES: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
+/// The rank of `up`. Lower ranks need attention.
+const HEALTHY: usize = 4;
+
+/// The number of monitors for each of [`STATUSES`].
+type Counts = [usize; STATUSES.len()];
+
+/// A monitor's index in [`STATUSES`].
+pub(crate) fn rank(summary: &StatusSummary) -> usize {
+    match (summary.status, summary.failing) {
+        (Status::Down, _) => 0,
+        (Status::Up | Status::Degraded | Status::Unknown, true) => 1,
+        (Status::Degraded, false) => 2,
+        (Status::Unknown, false) => 3,
+        (Status::Up, false) => HEALTHY,
+        (Status::Paused, _) => 5,
+    }
+}
+
+#[derive(Template)]
+#[template(path = "pages/monitors/overview.html", blocks = ["main"])]
+struct OverviewPage {
+    frame: Frame,
+    silences: Silences,
+    system: SystemIncidents,
+    verdict: (&'static str, String),
+    /// `None` if there are no heartbeats.
+    heartbeats: Option<Summary>,
+    query: OverviewQuery,
+    wall_link: String,
+    around: ListControls,
+    controls: Controls,
+    /// The uptime period in words.
+    period: &'static str,
+    sections: Vec<Section>,
+    first_steps: Option<FirstSteps>,
+    /// The result of a bulk action.
+    notice: Option<Notice>,
+}
+
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+    params: Params,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "overview", "Overview");
+    let query = OverviewQuery::read(&params);
+    let selection = selection::select(&ctx, &query);
+    let sections = rows::sections(&ctx, &query, &selection).await?;
+    let first_steps = FirstSteps::of(&ctx).await;
+    let controls = Controls::new(&ctx.resources(), &query);
+    let mut around = ListControls::new(&query.list_filter(), &selection.selected);
+    around.pager.unit = query.group.is_some().then_some("groups");
+    let subject = match query.is_filtered() {
+        true => "matching monitor",
+        false => "monitor",
+    };
+    let page = OverviewPage {
+        silences: Silences::active(&ctx, None),
+        system: SystemIncidents::open(&ctx),
+        verdict: if around.exist == 0 && frame.wrong() > 0 {
+            let total = frame.heartbeats.iter().sum();
+            heartbeats::verdict(&frame.heartbeats, total, "heartbeat")
+        } else {
+            verdict(&selection.selected.counts, around.exist, subject)
+        },
+        heartbeats: heartbeats::summary(&frame.heartbeats),
+        around,
+        controls,
+        period: uptime::PERIOD_LABELS[query.period],
+        wall_link: query.filters().link("/wall"),
+        query,
+        sections,
+        first_steps,
+        notice: Notice::read(&params),
+        frame,
+    };
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// The page heading: the worst state, and how many monitors have it.
+pub(crate) fn verdict(counts: &[usize], exist: usize, noun: &str) -> (&'static str, String) {
+    let total: usize = counts.iter().sum();
+    let of = |count: usize| count_phrase(count, total, noun);
+    let [down, failing, degraded, unknown, up, _] = counts else {
+        return ("unknown", String::new());
+    };
+    match () {
+        () if exist == 0 => ("unknown", "No monitors configured".to_owned()),
+        () if total == 0 => ("unknown", "No matching monitors".to_owned()),
+        () if *down > 0 => ("down", format!("{} down", of(*down))),
+        () if *failing > 0 => (
+            "degraded",
+            format!("{} failing in some regions", of(*failing)),
+        ),
+        () if *degraded > 0 => ("degraded", format!("{} degraded", of(*degraded))),
+        () if *unknown > 0 => ("unknown", format!("{} waiting for votes", of(*unknown))),
+        () if *up > 0 => ("up", format!("{} up", of(*up))),
+        () => ("paused", format!("{} paused", of(total))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_headline_reports_the_worst_status() {
+        let said = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
+        assert_eq!(said([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");
+        assert_eq!(said([3, 0, 0, 0, 0, 0]), "All monitors are down");
+        assert_eq!(said([0, 0, 0, 0, 1, 0]), "The monitor is up");
+        assert_eq!(
+            said([0, 2, 1, 0, 2, 0]),
+            "2 of 5 monitors are failing in some regions"
+        );
+        assert_eq!(said([0; 6]), "No monitors configured");
+        assert_eq!(verdict(&[0; 6], 3, "monitor").1, "No matching monitors");
+        let found = verdict(&[0, 0, 0, 0, 1, 0], 3, "matching monitor").1;
+        assert_eq!(found, "The matching monitor is up");
+        assert_eq!(said([0, 0, 0, 0, 0, 2]), "All monitors are paused");
+    }
+}

@@ -1,0 +1,166 @@
+//! Determines the next request after an HTTP redirect.
+//!
+//! As in browsers, a 303, or a 301 or 302 after POST, becomes a GET without a body, while 307 and
+//! 308 repeat the request. Credentials (user, token, cookies and headers that look secret) are sent
+//! only to the monitor's origin: its scheme, host and port. [`super::cookies`] handles cookies set
+//! by responses.
+
+use std::fmt::Write;
+
+use url::Url;
+use vigilmon_model::monitor::HttpSpec;
+use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
+use vigilmon_model::plural::counted;
+use vigilmon_model::redact::SentSecrets;
+
+use crate::check::failure::Failure;
+
+/// Maximum length of a URL in a reason or hint, in bytes.
+const URL_MAX: usize = 100;
+const INVALID_LOCATION: &str = "invalid redirect location";
+
+/// Whether this status is a redirect, provided that the response has a `Location`.
+pub(crate) fn is_redirect(status: u16) -> bool {
+    matches!(status, 301 | 302 | 303 | 307 | 308)
+}
+
+/// The failure of a check whose `followed` redirects have reached the limit.
+pub(crate) fn too_many(followed: &[String], next: &str) -> Failure {
+    let text = format!("more than {}", counted(followed.len(), "redirect"));
+    // A single repetition can be a page that sets a cookie and reloads itself.
+    let hint = match followed.iter().filter(|url| *url == next).count() {
+        0 | 1 => "monitor the final URL, or increase --follow-redirects".to_owned(),
+        _ => format!(
+            "the redirects form a loop through {}; fix it on the server",
+            shortened(next, URL_MAX)
+        ),
+    };
+    Failure::down(ReasonCode::HttpRedirects, text).with_hint(hint)
+}
+
+/// Adds the last redirect to the reason, because a notification shows only the monitor's own URL.
+pub(crate) fn name_hop(outcome: &mut Outcome, followed: &[String]) {
+    let (Outcome::Down(reason) | Outcome::Inconclusive(reason), Some(url)) =
+        (outcome, followed.last())
+    else {
+        return;
+    };
+    // These concern the whole chain.
+    if reason.code == ReasonCode::Latency
+        || (reason.code == ReasonCode::HttpRedirects && !reason.text.starts_with(INVALID_LOCATION))
+    {
+        return;
+    }
+    let hop = format!(
+        " (redirected to {}, hop {})",
+        shortened(url, URL_MAX),
+        followed.len()
+    );
+    reason.text = shortened(&reason.text, REASON_TEXT_MAX - hop.len()) + &hop;
+}
+
+/// At most `max` bytes, including the ellipsis.
+fn shortened(text: &str, max: usize) -> String {
+    match text.len() > max {
+        true => format!(
+            "{}…",
+            &text[..text.floor_char_boundary(max - '…'.len_utf8())]
+        ),
+        false => text.to_owned(),
+    }
+}
+
+/// One request of a check.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Hop {
+    pub(crate) url: Url,
+    pub(crate) method: String,
+    /// Whether the monitor's body is sent.
+    pub(crate) with_body: bool,
+    /// Whether the monitor's credentials are sent.
+    pub(crate) with_credentials: bool,
+}
+
+impl Hop {
+    /// The monitor's initial request.
+    pub(crate) fn first(spec: &HttpSpec) -> Self {
+        Self {
+            url: spec.url.clone(),
+            method: spec.method.as_str().to_owned(),
+            with_body: spec.body.is_some(),
+            with_credentials: true,
+        }
+    }
+
+    /// The next hop, or `None` if the response is not a redirect.
+    pub(crate) fn after(
+        &self,
+        status: u16,
+        location: Option<&[u8]>,
+        spec: &HttpSpec,
+        secrets: &SentSecrets,
+    ) -> Result<Option<Self>, Failure> {
+        let Some(location) = location.filter(|_| is_redirect(status)) else {
+            return Ok(None);
+        };
+        let keeps_method = match status {
+            301 | 302 => self.method != "POST",
+            303 => self.method == "HEAD",
+            _ => true,
+        };
+        let url = self.target(&as_ascii(location), secrets)?;
+        let with_credentials = self.with_credentials && url.origin() == spec.url.origin();
+        Ok(Some(Self {
+            url,
+            method: if keeps_method {
+                self.method.clone()
+            } else {
+                "GET".to_owned()
+            },
+            with_body: self.with_body && keeps_method,
+            with_credentials,
+        }))
+    }
+
+    /// The URL of this hop, as reported. `location` is the header that led to it.
+    pub(crate) fn shown(&self, location: &[u8], secrets: &SentSecrets) -> String {
+        // The fragment is not reported, but a secret that contains `#` continues there.
+        let location = as_ascii(location);
+        let mut url = self.url.clone();
+        url.set_fragment(location.split_once('#').map(|(_, fragment)| fragment));
+        secrets.url(&url)
+    }
+
+    fn target(&self, location: &str, secrets: &SentSecrets) -> Result<Url, Failure> {
+        let nowhere = || {
+            let text = format!("{INVALID_LOCATION} `{}`", secrets.url_like(location));
+            Failure::down(ReasonCode::HttpRedirects, text)
+        };
+        let mut url = self.url.join(location).map_err(|_| nowhere())?;
+        if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
+            return Err(nowhere());
+        }
+        // Ignore credentials in the redirect URL.
+        let _ = url.set_username("");
+        let _ = url.set_password(None);
+        url.set_fragment(None);
+        Ok(url)
+    }
+}
+
+/// Percent-encodes each non-ASCII byte regardless of charset, as browsers do, so that the server
+/// gets back exactly the bytes that it sent.
+fn as_ascii(location: &[u8]) -> String {
+    let mut text = String::with_capacity(location.len());
+    for &byte in location {
+        if byte.is_ascii() {
+            text.push(char::from(byte));
+        } else {
+            let _ = write!(text, "%{byte:02X}");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests;

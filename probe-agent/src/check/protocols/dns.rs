@@ -1,0 +1,362 @@
+//! DNS checks: queries one name server and evaluates its response.
+//!
+//! The query uses one absolute name, one server and no cache. Over UDP it is resent every
+//! [`RESEND_AFTER`], and a truncated response is fetched again over TCP. The library's resolver is
+//! not used, because it queries several servers, retries, and hides the response code.
+//!
+//! A server that the monitor specifies is the target: the address policy applies, and no response
+//! means down. The agent's system resolver usually has a private address and is exempt from the
+//! policy. If it does not respond, the check is inconclusive.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hickory_resolver::proto::op::{Edns, Header, Message, MessageType, Query, ResponseCode};
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use vigilmon_model::monitor::DnsSpec;
+use vigilmon_model::monitor::dns::{
+    Answered, Data, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
+};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_runtime::clock::{self, Stopwatch};
+use vigilmon_runtime::random;
+
+use super::udp;
+use crate::check::failure;
+use crate::check::failure::{Failure, SystemRoutes};
+use crate::check::trace::{Phase, Trace};
+use crate::check::transport::connect;
+use crate::check::transport::resolve::{RESOLVER_HINT, shown};
+use crate::check::{Checker, pause};
+use crate::probe::Checked;
+
+/// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).
+const RESEND_AFTER: Duration = Duration::from_secs(2);
+/// The advertised EDNS payload size, which avoids fragmentation on any network.
+const EDNS_PAYLOAD_SIZE: u16 = 1232;
+/// The receive buffer size. Some servers exceed the advertised size.
+const DATAGRAM_MAX: usize = 4096;
+/// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
+const ALIASES_MAX: usize = 20;
+
+/// Runs one check.
+pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
+    let watch = Stopwatch::start();
+    let deadline = clock::by_timers() + timeout;
+    let mut trace = Trace::begin();
+    let querying = Box::pin(look_up(checker, spec, &mut trace));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
+    let took = watch.elapsed();
+    match trace.conclude(ran, timeout) {
+        Ok(answered) => trace.to_checked(spec.judge(&answered, took)),
+        Err(checked) if spec.server.is_none() => blame_system_resolver(*checked),
+        Err(checked) => *checked,
+    }
+}
+
+/// Makes a failure to get a response from the system resolver inconclusive.
+fn blame_system_resolver(checked: Checked) -> Checked {
+    let Outcome::Down(reason) = checked.outcome else {
+        return checked;
+    };
+    let text = format!("the agent's DNS resolver did not respond: {reason}");
+    let mut observation = checked.observation.unwrap_or_default();
+    RESOLVER_HINT.clone_into(&mut observation.hint);
+    Checked {
+        outcome: Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text)),
+        observation: Some(observation),
+        ..checked
+    }
+}
+
+async fn look_up(
+    checker: &Checker,
+    spec: &DnsSpec,
+    trace: &mut Trace,
+) -> Result<Answered, Failure> {
+    let server = match spec.server_address() {
+        Some(server) => {
+            connect::permitted(vec![server.ip()], &checker.addresses)?;
+            server
+        }
+        None if checker.addresses.is_public_only() => {
+            let failure = Failure::inconclusive(ReasonCode::AddressDenied, SERVER_REQUIRED);
+            return Err(failure.with_hint(SERVER_REQUIRED_REMEDY));
+        }
+        None => checker.resolver.server(spec.options.ip).await?,
+    };
+    trace.address = Some(server);
+    let question = question_of(spec)?;
+    let may_fall_back = spec.rcode != Rcode::FORMERR;
+    let answer = query(
+        server,
+        spec.transport,
+        question.clone(),
+        may_fall_back,
+        trace,
+    )
+    .await?;
+    let wanted = question.queries[0].query_type();
+    let records = answer.answers.iter();
+    let records = records.filter(|record| record.record_type() == wanted);
+    let records =
+        records.filter_map(|record| Some(Data::answered(spec.record, fields(&record.data)?)));
+    Ok(Answered {
+        rcode: Rcode(answer.response_code.into()),
+        records: records.collect(),
+        aliases: aliases(&answer, question.queries[0].name()),
+        referral: referral(&answer),
+    })
+}
+
+/// Follows the CNAME records of a response from `name`, in whatever order they were sent.
+pub(crate) fn aliases<'a>(response: &'a Message, name: &'a Name) -> Vec<String> {
+    let target_of = |owner: &Name| {
+        response
+            .answers
+            .iter()
+            .find_map(|record| match &record.data {
+                RData::CNAME(target) if record.name.eq_ignore_root(owner) => Some(&target.0),
+                _ => None,
+            })
+    };
+    let mut chain = vec![name];
+    let mut last = name;
+    while chain.len() <= ALIASES_MAX
+        && let Some(target) = target_of(last)
+    {
+        let is_loop = chain.contains(&target);
+        chain.push(target);
+        last = target;
+        if is_loop {
+            break;
+        }
+    }
+    chain.into_iter().skip(1).map(shown).collect()
+}
+
+/// The name servers of a referral. An SOA record or the AA flag marks a negative answer instead
+/// (RFC 2308, section 2.2).
+fn referral(response: &Message) -> Vec<String> {
+    let authorities = response.authorities.iter();
+    let has_soa = authorities
+        .clone()
+        .any(|record| record.record_type() == RecordType::SOA);
+    if has_soa || response.metadata.authoritative || !response.answers.is_empty() {
+        return Vec::new();
+    }
+    let servers = authorities.filter_map(|record| match &record.data {
+        RData::NS(server) => Some(shown(&server.0)),
+        _ => None,
+    });
+    servers.collect()
+}
+
+fn question_of(spec: &DnsSpec) -> Result<Message, Failure> {
+    let no_question = || {
+        let text = format!(
+            "the agent cannot query {} records of {}",
+            spec.record, spec.name
+        );
+        Failure::inconclusive(ReasonCode::AgentCapability, text)
+    };
+    let name = Name::from_ascii(&spec.name).map_err(|_| no_question())?;
+    let record: RecordType = spec.record.as_str().parse().map_err(|_| no_question())?;
+    Ok(question(name, record))
+}
+
+/// A recursive query for an absolute name.
+pub(crate) fn question(mut name: Name, record: RecordType) -> Message {
+    name.set_fqdn(true);
+    let mut question = Message::query();
+    question.metadata.id = u16::from_be_bytes(random::bytes());
+    question.metadata.recursion_desired = true;
+    question.add_query(Query::query(name, record));
+    let mut edns = Edns::new();
+    edns.set_max_payload(EDNS_PAYLOAD_SIZE);
+    question.set_edns(edns);
+    question
+}
+
+/// Sends a query and waits for its response, without a timeout. With `may_fall_back`, a server that
+/// predates EDNS is queried again without it (RFC 6891, section 7).
+pub(crate) async fn query(
+    server: SocketAddr,
+    transport: Transport,
+    mut question: Message,
+    may_fall_back: bool,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    let response = exchange(server, transport, &question, trace).await?;
+    let rejects_edns = response.response_code == ResponseCode::FormErr && response.edns.is_none();
+    if !(rejects_edns && may_fall_back) {
+        return Ok(response);
+    }
+    question.edns = None;
+    exchange(server, transport, &question, trace).await
+}
+
+/// Sends a query and waits for its response, without a timeout.
+async fn exchange(
+    server: SocketAddr,
+    transport: Transport,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    if transport == Transport::Udp
+        && let Some(answer) = over_udp(server, question, trace).await?
+    {
+        return Ok(answer);
+    }
+    over_tcp(server, question, trace).await
+}
+
+/// Returns `None` if the response is truncated.
+async fn over_udp(
+    server: SocketAddr,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Option<Message>, Failure> {
+    let failed = |error: io::Error| failure::connect(&error, server, &SystemRoutes);
+    let socket = udp::connected_socket(server).await.map_err(failed)?;
+    let bytes = encode_query(question)?;
+    let mut buffer = vec![0; DATAGRAM_MAX];
+    trace.enter(Phase::FirstByte);
+    loop {
+        socket.send(&bytes).await.map_err(failed)?;
+        let answer = async {
+            loop {
+                let length = socket.recv(&mut buffer).await.map_err(failed)?;
+                if let Some(answer) = read(&buffer[..length], question, server)? {
+                    return Ok(answer);
+                }
+            }
+        };
+        if let Ok(answer) = tokio::time::timeout(RESEND_AFTER, answer).await {
+            trace.leave();
+            return answer.map(Answer::whole);
+        }
+    }
+}
+
+/// Over TCP, each message is prefixed with its length.
+async fn over_tcp(
+    server: SocketAddr,
+    question: &Message,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    trace.enter(Phase::Connect);
+    let mut stream = connect::open(server).await?;
+    trace.leave();
+    trace.enter(Phase::FirstByte);
+    let question_bytes = encode_query(question)?;
+    let length = u16::try_from(question_bytes.len()).expect("a question with one name is short");
+    let exchanged = async {
+        stream
+            .write_all(&[&length.to_be_bytes(), &question_bytes[..]].concat())
+            .await?;
+        let length = stream.read_u16().await?;
+        let mut bytes = vec![0; length.into()];
+        stream.read_exact(&mut bytes).await?;
+        io::Result::Ok(bytes)
+    };
+    let bytes = exchanged.await.map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => {
+            let text = format!("{server} closed the connection before the response was complete");
+            Failure::down(ReasonCode::DnsFailure, text)
+        }
+        _ => failure::broken(&error, "during the DNS query"),
+    })?;
+    trace.leave();
+    match read(&bytes, question, server)? {
+        Some(Answer::Whole(answer)) => Ok(answer),
+        Some(Answer::Truncated) | None => Err(malformed_response(server)),
+    }
+}
+
+fn encode_query(question: &Message) -> Result<Vec<u8>, Failure> {
+    question.to_vec().map_err(|_| {
+        let text = "the agent cannot encode the DNS query";
+        Failure::inconclusive(ReasonCode::AgentCapability, text)
+    })
+}
+
+/// A response that matches the query.
+enum Answer {
+    Whole(Message),
+    /// The response did not fit in a datagram.
+    Truncated,
+}
+
+impl Answer {
+    fn whole(self) -> Option<Message> {
+        match self {
+            Self::Whole(message) => Some(message),
+            Self::Truncated => None,
+        }
+    }
+}
+
+/// Parses a response. Returns `None` if it does not match the query, as with a spoofed one.
+fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<Answer>, Failure> {
+    let Ok(header) = Header::read(&mut BinDecoder::new(bytes)) else {
+        return Ok(None);
+    };
+    if header.id != question.id || header.message_type != MessageType::Response {
+        return Ok(None);
+    }
+    if header.truncation {
+        // The data may end in the middle of a record.
+        return Ok(Some(Answer::Truncated));
+    }
+    let answer = Message::from_vec(bytes).map_err(|_| malformed_response(server))?;
+    let same = |(ours, theirs): (&Query, &Query)| {
+        ours.query_type() == theirs.query_type() && ours.name().eq_ignore_root(theirs.name())
+    };
+    // A server that could not parse the query does not echo it.
+    let matches_query = match &answer.queries[..] {
+        [] => answer.response_code != ResponseCode::NoError,
+        queries => question.queries.iter().zip(queries).all(same),
+    };
+    Ok(matches_query.then_some(Answer::Whole(answer)))
+}
+
+fn malformed_response(server: SocketAddr) -> Failure {
+    let text = format!("{server} sent a malformed DNS response");
+    Failure::down(ReasonCode::DnsFailure, text)
+}
+
+/// The fields of a record's data, as [`Data::answered`] takes them.
+fn fields(data: &RData) -> Option<Vec<String>> {
+    let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    Some(match data {
+        RData::A(ip) => vec![ip.to_string()],
+        RData::AAAA(ip) => vec![ip.to_string()],
+        RData::CAA(caa) => vec![caa.flags().to_string(), caa.tag.clone(), lossy(&caa.value)],
+        RData::CNAME(name) => vec![name.to_ascii()],
+        RData::MX(mx) => vec![mx.preference.to_string(), mx.exchange.to_ascii()],
+        RData::NS(name) => vec![name.to_ascii()],
+        RData::PTR(name) => vec![name.to_ascii()],
+        RData::SOA(soa) => {
+            let names = [soa.mname.to_ascii(), soa.rname.to_ascii()];
+            let times = [soa.refresh, soa.retry, soa.expire].map(|time| time.to_string());
+            let serial = soa.serial.to_string();
+            let minimum = soa.minimum.to_string();
+            names
+                .into_iter()
+                .chain([serial])
+                .chain(times)
+                .chain([minimum])
+                .collect()
+        }
+        RData::SRV(srv) => {
+            let numbers = [srv.priority, srv.weight, srv.port].map(|number| number.to_string());
+            numbers.into_iter().chain([srv.target.to_ascii()]).collect()
+        }
+        RData::TXT(txt) => vec![lossy(&txt.txt_data.concat())],
+        _ => return None,
+    })
+}

@@ -1,0 +1,228 @@
+//! Domain checks: RDAP requests through the agent's cache. [`vigilmon_model::rdap`] decides when a
+//! request is due and evaluates the response.
+//!
+//! A result reports no unanswered addresses, because a lookup that fails is inconclusive anyway.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use http::header::RETRY_AFTER;
+use tokio::time::{Instant, timeout_at};
+use url::Url;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::{DomainSpec, HttpSpec};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::rdap::{
+    BOOTSTRAP_URL, Bootstrap, Cached, Current, Entries, LookupError, Registration, Resource,
+    Response,
+};
+use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::Observation;
+use vigilmon_model::time::Time;
+use vigilmon_runtime::clock::{self, SystemClock};
+
+use super::http::fetch;
+use crate::check::Checker;
+use crate::probe::Checked;
+
+/// Maximum number of entries in each of the two caches. An entry takes a few hundred bytes.
+const DOMAINS_MAX: usize = 20_000;
+/// The delay after a request during which the agent stalled, which says nothing about the server.
+const RETRY_AFTER_STALL: Duration = Duration::from_secs(10);
+
+/// The agent's RDAP responses.
+#[derive(Debug)]
+pub(crate) struct Rdap {
+    bootstrap_url: Url,
+    trusted: Cache,
+    /// Separate, so that a restricted check never sees a response from a private address.
+    public_only: Cache,
+}
+
+#[derive(Debug)]
+struct Cache {
+    bootstrap: Entry<Bootstrap>,
+    domains: Mutex<Entries<Entry<Registration>>>,
+}
+
+#[derive(Debug)]
+struct Entry<T> {
+    cached: Mutex<Cached<T>>,
+    /// Held during a request. Other checks wait for its response instead of making their own.
+    in_flight: tokio::sync::Mutex<()>,
+}
+
+/// The context of one check.
+struct Lookup<'a> {
+    checker: &'a Checker,
+    timeout: Duration,
+    deadline: Instant,
+}
+
+/// Runs one check. `checker` is already restricted if the check is `public_only`.
+pub(crate) async fn check(
+    checker: &Checker,
+    spec: &DomainSpec,
+    public_only: bool,
+    timeout: Duration,
+) -> Checked {
+    let lookup = Lookup {
+        checker,
+        timeout,
+        deadline: clock::by_timers() + timeout,
+    };
+    let cache = match public_only {
+        true => &checker.rdap.public_only,
+        false => &checker.rdap.trusted,
+    };
+    match lookup.registration(spec, cache).await {
+        Ok(Current { value, stale_note }) => {
+            let mut verdict = value.evaluate(&spec.name, now());
+            if verdict.outcome == Outcome::Up
+                && let Some((minimum, expires_at)) = spec.min_validity.zip(value.expires_at())
+                && let Some((reason, hint)) = minimum.domain_failure(&spec.name, expires_at, now())
+            {
+                verdict.outcome = Outcome::Down(reason);
+                hint.clone_into(&mut verdict.hint);
+            }
+            Checked {
+                certificate: value.expires_at().map(Expiry::of_domain),
+                ..with_hint(verdict.outcome, stale_note.unwrap_or(verdict.hint))
+            }
+        }
+        Err(error) => with_hint(Outcome::Inconclusive(error.reason), error.hint),
+    }
+}
+
+impl Rdap {
+    pub(crate) fn new(bootstrap_url: Url) -> Self {
+        let cache = || Cache {
+            bootstrap: Entry::default(),
+            domains: Mutex::new(Entries::new(DOMAINS_MAX)),
+        };
+        Self {
+            bootstrap_url,
+            trusted: cache(),
+            public_only: cache(),
+        }
+    }
+}
+
+impl Default for Rdap {
+    fn default() -> Self {
+        Self::new(Url::parse(BOOTSTRAP_URL).expect("a constant URL"))
+    }
+}
+
+impl<T> Default for Entry<T> {
+    fn default() -> Self {
+        Self {
+            cached: Mutex::default(),
+            in_flight: tokio::sync::Mutex::default(),
+        }
+    }
+}
+
+impl Lookup<'_> {
+    async fn registration(
+        &self,
+        spec: &DomainSpec,
+        cache: &Cache,
+    ) -> Result<Current<Registration>, LookupError> {
+        let request = match &spec.rdap_url {
+            Some(base) => spec.request(base),
+            None => {
+                let request = HttpSpec::to(self.checker.rdap.bootstrap_url.clone());
+                let bootstrap = self.get(&cache.bootstrap, &request).await?.value;
+                spec.request(bootstrap.base_url(&spec.name)?)
+            }
+        };
+        let entry = lock(&cache.domains).get(&DomainSpec::cache_key(&request), now());
+        let entry = entry.ok_or_else(cache_full)?;
+        self.get(&entry, &request).await
+    }
+
+    /// Returns the entry's response, after requesting it if that is due.
+    async fn get<T: Resource>(
+        &self,
+        entry: &Entry<T>,
+        request: &HttpSpec,
+    ) -> Result<Current<T>, LookupError> {
+        let is_due = || lock(&entry.cached).is_due(self.timeout, now());
+        if is_due()
+            && let Ok(_in_flight) = timeout_at(self.deadline, entry.in_flight.lock()).await
+            && is_due()
+        {
+            let result = self.request::<T>(request).await;
+            if let Err(error) = &result {
+                tracing::warn!(url = %request.url, reason = %error.reason, "domain lookup failed");
+            }
+            lock(&entry.cached).record(result, now());
+        }
+        lock(&entry.cached).current(now())
+    }
+
+    async fn request<T: Resource>(&self, request: &HttpSpec) -> Result<T, LookupError> {
+        let left = self.deadline.saturating_duration_since(clock::by_timers());
+        let page = Box::pin(fetch(self.checker, request, SentSecrets::default(), left)).await;
+        let page = page.map_err(|checked| self.request_failed(T::SERVER, *checked))?;
+        let retry_after = page.headers.get(RETRY_AFTER);
+        let response = Response {
+            status: page.status.as_u16(),
+            retry_after: retry_after.and_then(|value| value.to_str().ok()),
+            body: &page.body,
+            truncated: page.truncated,
+        };
+        T::parse(&response, now())
+    }
+
+    fn request_failed(&self, server: &str, checked: Checked) -> LookupError {
+        let cause = checked.outcome.reason();
+        let text = cause.map(Reason::to_string).unwrap_or_default();
+        let hint = checked.observation.map(|seen| seen.hint);
+        let mut error = LookupError::new(format!("the request to {server} failed: {text}"))
+            .with_hint(hint.unwrap_or_default());
+        match cause.map(|cause| cause.code) {
+            Some(ReasonCode::Timeout | ReasonCode::AgentResolver) => {
+                error.timeout = Some(self.timeout);
+            }
+            Some(ReasonCode::AgentOverload) => {
+                error.reason.code = ReasonCode::AgentOverload;
+                error.retry_after = Some(RETRY_AFTER_STALL);
+            }
+            Some(ReasonCode::AddressDenied) => error.reason.code = ReasonCode::AddressDenied,
+            _ => {}
+        }
+        error
+    }
+}
+
+fn cache_full() -> LookupError {
+    let text = format!("the agent's RDAP cache is full ({DOMAINS_MAX} domains)");
+    let mut error = LookupError::new(text).with_hint("add agents to the region");
+    error.reason.code = ReasonCode::AgentOverload;
+    error
+}
+
+fn with_hint(outcome: Outcome, hint: String) -> Checked {
+    let observation = outcome.reason().map(|reason| {
+        Box::new(Observation {
+            status_code: reason.status_code,
+            hint,
+            ..Observation::default()
+        })
+    });
+    Checked {
+        observation,
+        ..Checked::bare(outcome)
+    }
+}
+
+fn now() -> Time {
+    SystemClock::shared().now()
+}
+
+/// Every change under these locks is a single assignment, so a poisoned value is still consistent.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

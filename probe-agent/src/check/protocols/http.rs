@@ -1,0 +1,420 @@
+//! HTTP checks: sends the request, follows redirects and evaluates the final response.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use http::{HeaderMap, StatusCode, Version, header};
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+use vigilmon_model::assertion;
+use vigilmon_model::assertion::{Answer, Needed, Verdict};
+use vigilmon_model::monitor::oauth::OAuth;
+use vigilmon_model::monitor::{CheckProxy, HttpSpec, OwnCertificates};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::Observation;
+use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
+
+use crate::check::failure::Failure;
+use crate::check::http_client::cookies::Cookies;
+use crate::check::http_client::exchange;
+use crate::check::http_client::exchange::{BodyMode, ExchangeError, HttpResponse, ReadOptions};
+use crate::check::http_client::oauth;
+use crate::check::http_client::oauth::Attempt;
+use crate::check::http_client::redirect;
+use crate::check::http_client::redirect::Hop;
+use crate::check::http_client::{request, status_hint, text};
+use crate::check::trace::Trace;
+use crate::check::transport::tls::Peer;
+use crate::check::transport::{connect, proxy};
+use crate::check::{Checker, pause};
+use crate::probe::Checked;
+
+/// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
+const INLINE_EVALUATION_MAX: usize = 64 * 1024;
+
+/// Selects how much of a response body is read.
+type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> BodyMode;
+
+/// Runs one check.
+pub(crate) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration) -> Checked {
+    let deadline = clock::by_timers() + timeout;
+    check_until(checker, spec, SentSecrets::of(spec), deadline, timeout).await
+}
+
+/// Runs one check with an OAuth2 access token.
+pub(crate) fn check_with_token<'a>(
+    checker: &'a Checker,
+    spec: &'a HttpSpec,
+    oauth: &'a OAuth,
+    timeout: Duration,
+) -> BoxFuture<'a, Checked> {
+    let send = move |it: Attempt| -> BoxFuture<'a, Checked> {
+        Box::pin(async move {
+            check_until(checker, &it.request, it.secrets, it.deadline, timeout).await
+        })
+    };
+    Box::pin(async move { oauth::check(checker, spec, oauth, timeout, &send).await })
+}
+
+/// `timeout` is only quoted in reasons.
+async fn check_until(
+    checker: &Checker,
+    spec: &HttpSpec,
+    secrets: SentSecrets,
+    deadline: Instant,
+    timeout: Duration,
+) -> Checked {
+    let watch = Stopwatch::start();
+    let mut trace = Trace::begin();
+    trace.secrets = secrets;
+    let spec = &*text::composed_spec(spec);
+    // On the heap, since this future is large and the runner holds many.
+    let walk = Box::pin(follow_redirects(
+        checker, spec, body_mode, deadline, &mut trace,
+    ));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, walk).await;
+    let took = watch.elapsed();
+    let mut checked = match trace.conclude(ran, timeout) {
+        Ok((response, hop)) => {
+            trace.explained(build_result(spec, &hop, response, took, &trace).await)
+        }
+        Err(checked) => *checked,
+    };
+    redirect::name_hop(&mut checked.outcome, &trace.redirects);
+    checked
+}
+
+/// Makes an auxiliary request, such as for an OAuth2 token, and returns the final response
+/// whatever its status, with up to 1 MiB of its body. The assertions of `request` are ignored.
+pub(crate) async fn fetch(
+    checker: &Checker,
+    request: &HttpSpec,
+    secrets: SentSecrets,
+    timeout: Duration,
+) -> Result<HttpResponse, Box<Checked>> {
+    let deadline = clock::by_timers() + timeout;
+    let mut trace = Trace::begin();
+    trace.secrets = secrets;
+    let walk = Box::pin(follow_redirects(
+        checker, request, whole_body, deadline, &mut trace,
+    ));
+    let ran = pause::until(deadline, checker.limits.stall_threshold, walk).await;
+    trace.conclude(ran, timeout).map(|(response, _)| response)
+}
+
+/// DNS and TLS errors name the host, which comes from the response if a redirect changed it.
+fn mask_host(mut failure: Failure, spec: &HttpSpec, hop: &Hop, secrets: &SentSecrets) -> Failure {
+    let host = hop.url.host_str().unwrap_or_default();
+    let masked = secrets.mask(host);
+    if hop.url.host() != spec.url.host()
+        && masked != host
+        && let Outcome::Down(reason) | Outcome::Inconclusive(reason) = &mut failure.outcome
+    {
+        let text = if reason.text.ends_with('…') {
+            // The reason may have been truncated within the host.
+            format!("cannot connect to {masked}")
+        } else {
+            reason.text.replace(host, &masked)
+        };
+        reason.text = Reason::new(reason.code, text).text;
+    }
+    failure
+}
+
+/// Follows redirects, and returns the final response with its request.
+async fn follow_redirects(
+    checker: &Checker,
+    spec: &HttpSpec,
+    body: BodyPolicy,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<(HttpResponse, Hop), Failure> {
+    let mut hop = Hop::first(spec);
+    let mut cookies = Cookies::default();
+    loop {
+        let response = match send_hop(checker, spec, body, &hop, &cookies, deadline, trace).await {
+            // Retry once, offering only HTTP/1.1 from now on.
+            Err(ExchangeError::Http1Required) if !trace.http1_only => {
+                trace.http1_only = true;
+                continue;
+            }
+            Err(ExchangeError::Http1Required) => {
+                let text = "the server requires HTTP/1.1 but responds with HTTP/2";
+                return Err(Failure::down(ReasonCode::HttpProtocol, text));
+            }
+            Err(ExchangeError::Failed(failure)) => {
+                return Err(mask_host(failure, spec, &hop, &trace.secrets));
+            }
+            Ok(response) => response,
+        };
+        let location = location(&response.headers);
+        let next = match spec.follow_redirects {
+            0 => None,
+            _ => hop.after(response.status.as_u16(), location, spec, &trace.secrets)?,
+        };
+        let Some(next) = next else {
+            return Ok((response, hop));
+        };
+        if trace.redirects.len() >= spec.follow_redirects as usize {
+            let next = next.shown(location.unwrap_or_default(), &trace.secrets);
+            return Err(redirect::too_many(&trace.redirects, &next));
+        }
+        cookies.store(&hop.url, &response.headers, SystemClock::shared().now());
+        for (name, value) in cookies.pairs() {
+            let [name, value] = [name, value].map(String::from_utf8_lossy);
+            trace.secrets.add_parameter(&name, &value);
+        }
+        trace.hop(next.shown(location.unwrap_or_default(), &trace.secrets));
+        hop = next;
+    }
+}
+
+/// Connects, sends the request of one hop, and reads the response.
+async fn send_hop(
+    checker: &Checker,
+    spec: &HttpSpec,
+    body: BodyPolicy,
+    hop: &Hop,
+    cookies: &Cookies,
+    deadline: Instant,
+    trace: &mut Trace,
+) -> Result<HttpResponse, ExchangeError> {
+    let stream = match forwarding_proxy(spec, hop) {
+        Some(proxy) => {
+            Box::pin(proxy::open(
+                proxy, &hop.url, spec.ip, checker, deadline, trace,
+            ))
+            .await?
+        }
+        None => connect::to_origin(&hop.url, spec, checker, deadline, trace).await?,
+    };
+    let options = ReadOptions {
+        body_mode: &|status, headers| body(spec, hop, status, headers),
+        has_keywords: &|headers, body| {
+            let text = text::decode(headers, body);
+            spec.contains.iter().all(|keyword| text.contains(keyword))
+        },
+        deadline,
+        drain_timeout: checker.limits.drain_timeout,
+    };
+    if hop.url.scheme() != "https" {
+        return send_plaintext(checker, spec, hop, cookies, stream, &options, trace).await;
+    }
+    let host = hop.url.host_str().unwrap_or_default();
+    // By host, not by origin: a redirect from http to https must keep the client certificate.
+    let own = match hop.url.host() == spec.url.host() {
+        true => Cow::Borrowed(&spec.own),
+        false => Cow::Owned(OwnCertificates {
+            authorities: spec.own.authorities.clone(),
+            client: None,
+        }),
+    };
+    let peer = Peer {
+        host,
+        insecure: spec.insecure,
+        any_name: false,
+        own: &own,
+    };
+    let stream = checker.tls.handshake(stream, peer, trace).await?;
+    let version = match stream.get_ref().1.alpn_protocol() {
+        Some(b"h2") => Version::HTTP_2,
+        _ => Version::HTTP_11,
+    };
+    let request = request::build(spec, hop, cookies, version, &checker.user_agent)?;
+    exchange::run(stream, true, request, &options, trace).await
+}
+
+async fn send_plaintext(
+    checker: &Checker,
+    spec: &HttpSpec,
+    hop: &Hop,
+    cookies: &Cookies,
+    stream: TcpStream,
+    options: &ReadOptions<'_>,
+    trace: &mut Trace,
+) -> Result<HttpResponse, ExchangeError> {
+    if hop.with_body {
+        // The body may be a separate packet, which Nagle's algorithm would delay.
+        let _ = stream.set_nodelay(true);
+    }
+    let mut request = request::build(spec, hop, cookies, Version::HTTP_11, &checker.user_agent)?;
+    let proxy = forwarding_proxy(spec, hop);
+    if let Some(proxy) = proxy {
+        request::address_to_proxy(&mut request, &hop.url, proxy)?;
+    }
+    let response = exchange::run(stream, false, request, options, trace).await;
+    match proxy.and_then(|proxy| proxy::fault(proxy, &response)) {
+        Some(failure) => Err(failure.into()),
+        None => response,
+    }
+}
+
+/// The proxy that receives the request of this hop in absolute form, if any.
+fn forwarding_proxy<'a>(spec: &'a HttpSpec, hop: &Hop) -> Option<&'a CheckProxy> {
+    let proxy = spec.extras().proxy.as_ref();
+    proxy.filter(|proxy| proxy::forwards(proxy, &hop.url))
+}
+
+/// How much of the response body the assertions need.
+fn body_mode(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> BodyMode {
+    // Skip the body of a followed redirect, and of responses that cannot have one.
+    let empty = hop.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
+    let redirects = redirect::is_redirect(status.as_u16()) && location(headers).is_some();
+    if empty || (redirects && spec.follow_redirects > 0) {
+        return BodyMode::Nothing;
+    }
+    let head = Answer {
+        status: status.as_u16(),
+        phrase: "",
+        headers: &expected_headers(spec, headers),
+        body: &[],
+        truncated: true,
+        took: Duration::ZERO,
+    };
+    match assertion::needed(spec, &head) {
+        Needed::Failed => BodyMode::Excerpt,
+        Needed::Passed => BodyMode::Integrity,
+        Needed::Keywords => BodyMode::Keywords,
+        Needed::Whole if spec.reads_body() => BodyMode::Whole,
+        Needed::Whole => BodyMode::End,
+    }
+}
+
+fn whole_body(spec: &HttpSpec, hop: &Hop, status: StatusCode, headers: &HeaderMap) -> BodyMode {
+    match body_mode(spec, hop, status, headers) {
+        BodyMode::Nothing => BodyMode::Nothing,
+        _ => BodyMode::Whole,
+    }
+}
+
+/// The redirect target. An empty `Location` is ignored, as in browsers.
+fn location(headers: &HeaderMap) -> Option<&[u8]> {
+    let mut locations = headers.get_all(header::LOCATION).iter();
+    locations
+        .find(|location| !location.is_empty())
+        .map(|location| location.as_bytes())
+}
+
+/// The response headers, if any assertion needs them.
+fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str, &'a [u8])> {
+    if spec.expect_headers.is_empty() {
+        return Vec::new();
+    }
+    let all = headers.iter();
+    all.map(|(name, value)| (name.as_str(), value.as_bytes()))
+        .collect()
+}
+
+async fn build_result(
+    spec: &HttpSpec,
+    hop: &Hop,
+    response: HttpResponse,
+    took: Duration,
+    trace: &Trace,
+) -> Checked {
+    let status_hint = match spec.expect_status.contains(response.status.as_u16()) {
+        true => None,
+        false => status_hint::of(spec, hop, &response, &trace.secrets),
+    };
+    let (verdict, excerpt) = if spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX {
+        let (spec, secrets) = (spec.clone(), trace.secrets.clone());
+        let evaluation =
+            tokio::task::spawn_blocking(move || evaluate(&spec, &response, took, &secrets));
+        evaluation
+            .await
+            .unwrap_or_else(|_| (evaluation_panicked(), String::new()))
+    } else {
+        evaluate(spec, &response, took, &trace.secrets)
+    };
+    let observation = match verdict.outcome {
+        Outcome::Up => None,
+        Outcome::Degraded(_) | Outcome::Down(_) | Outcome::Inconclusive(_) => {
+            Some(Box::new(Observation {
+                body_excerpt: excerpt,
+                assertions: verdict.assertions,
+                ..trace.observation(status_hint.unwrap_or(verdict.hint))
+            }))
+        }
+    };
+    Checked {
+        phases: trace.phases,
+        observation,
+        certificate: trace.expiry.clone(),
+        trace: Some(trace.summary()),
+        unanswered: Vec::new(),
+        ..Checked::bare(verdict.outcome)
+    }
+}
+
+/// Evaluates the assertions. Also returns a body excerpt if the outcome is down.
+fn evaluate(
+    spec: &HttpSpec,
+    response: &HttpResponse,
+    took: Duration,
+    secrets: &SentSecrets,
+) -> (Verdict, String) {
+    let body = if spec.reads_body() {
+        text::decode(&response.headers, &response.body)
+    } else {
+        "".into()
+    };
+    let answer = Answer {
+        status: response.status.as_u16(),
+        phrase: response.status.canonical_reason().unwrap_or_default(),
+        headers: &expected_headers(spec, &response.headers),
+        body: body.as_bytes(),
+        truncated: response.truncated,
+        took,
+    };
+    let verdict = assertion::judge_masked(spec, &answer, secrets);
+    let excerpt = if verdict.outcome.is_down() {
+        text::excerpt(
+            &response.headers,
+            &response.body,
+            response.truncated,
+            secrets,
+        )
+    } else {
+        String::new()
+    };
+    (verdict, excerpt)
+}
+
+/// The inconclusive verdict for an evaluation that panicked.
+fn evaluation_panicked() -> Verdict {
+    let reason = Reason::new(
+        ReasonCode::AgentCapability,
+        "the response could not be evaluated",
+    );
+    Verdict {
+        outcome: Outcome::Inconclusive(reason),
+        assertions: Vec::new(),
+        hint: String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_model::monitor::HttpDraft;
+
+    use super::*;
+    use crate::check::tests::support;
+
+    #[test]
+    fn only_a_host_from_a_redirect_is_masked() {
+        let url = "http://canary.example/?key=canary";
+        let kind = support::spec(url, HttpDraft::default()).kind;
+        let spec = kind.http().unwrap();
+        let failure =
+            |host| Failure::down(ReasonCode::DnsNxdomain, format!("{host} does not exist"));
+        let masked = |host| {
+            let mut hop = Hop::first(spec);
+            hop.url.set_host(Some(host)).unwrap();
+            mask_host(failure(host), spec, &hop, &SentSecrets::of(spec))
+        };
+        assert_eq!(masked("canary.example"), failure("canary.example"));
+        assert_eq!(masked("canary.test"), failure("….test"));
+    }
+}

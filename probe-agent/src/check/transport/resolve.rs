@@ -1,0 +1,358 @@
+//! Resolves hostnames for checks.
+//!
+//! Resolution follows the system's configuration ([`system`]): `/etc/hosts` first, then the name
+//! servers in order, with the search list. Nothing is cached, so a check sees what a new visitor
+//! sees.
+//!
+//! A nonexistent name is the target's fault, and an unresponsive resolver is the agent's. A
+//! resolver that waits for the target's unresponsive name servers looks dead too. A slow lookup
+//! therefore triggers a query for the root zone, which a working resolver can answer.
+
+mod custom;
+mod public;
+mod search;
+mod system;
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::pin::{Pin, pin};
+use std::time::Duration;
+
+use hickory_resolver::net::{DnsError, NetError};
+use hickory_resolver::proto::op::{Query, ResponseCode};
+use hickory_resolver::proto::rr::{Name, RecordType};
+use vigilmon_model::monitor::dns::Rcode;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_runtime::clock;
+
+use self::search::Searched;
+use self::system::{DnsConfig, Found, Source, System};
+use crate::check::failure;
+use crate::check::failure::Failure;
+
+/// How long a lookup may take before the resolver's liveness is tested.
+const LIVENESS_PROBE_DELAY: Duration = Duration::from_secs(1);
+/// How long to wait for the second address family after the first resolves (RFC 8305).
+const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
+
+/// Resolves names as the system would, without a cache.
+#[derive(Debug)]
+pub(crate) struct Resolver {
+    system: System,
+    /// `RESOLUTION_DELAY`, except in tests.
+    resolution_delay: Duration,
+}
+
+impl Resolver {
+    /// The system's resolver.
+    pub(crate) fn from_system() -> Self {
+        Self::of(Source::default(), RESOLUTION_DELAY)
+    }
+
+    fn of(source: Source, other_family: Duration) -> Self {
+        Self {
+            system: System::read(source),
+            resolution_delay: other_family,
+        }
+    }
+
+    /// The addresses of a name, IPv6 first; never an empty list.
+    pub(crate) async fn resolve(
+        &self,
+        host: &str,
+        family: IpFamily,
+        time_limit: Duration,
+    ) -> Result<Vec<IpAddr>, Failure> {
+        let name = parse_name(host)?;
+        let names = self.system.names().await;
+        let known = known_hosts(&names, &name, family);
+        // A hosts file often lists only one loopback family, and a server may listen on the other.
+        let is_plain = |ip: &IpAddr| localhost(IpFamily::Any).contains(ip);
+        if is_localhost(host) && known.iter().all(is_plain) {
+            return Ok(localhost(family));
+        }
+        if !known.is_empty() {
+            return Ok(known);
+        }
+        self.query(&names, host, &name, family, time_limit).await
+    }
+
+    /// Queries the DNS servers. The search list applies unless `name` is fully qualified.
+    async fn query(
+        &self,
+        names: &DnsConfig,
+        host: &str,
+        name: &Name,
+        family: IpFamily,
+        time_limit: Duration,
+    ) -> Result<Vec<IpAddr>, Failure> {
+        if !names.has_servers() {
+            return Err(no_server("DNS server"));
+        }
+        let end = clock::by_timers() + time_limit;
+        let mut watch = pin!(probe_liveness(names, time_limit));
+        let mut alive = None;
+        let found = tokio::time::timeout_at(end, async {
+            let mut search = pin!(self.search(names, name, family, time_limit));
+            loop {
+                tokio::select! {
+                    found = &mut search => return found,
+                    answers = &mut watch, if alive.is_none() => alive = Some(answers),
+                }
+            }
+        });
+        let Searched {
+            found,
+            expanded,
+            failed_expansion,
+        } = found
+            .await
+            .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
+        if alive.is_none() && found.as_ref().is_err_and(is_no_response) {
+            // Reuse the liveness query, which may be in progress, instead of starting over.
+            alive = tokio::time::timeout_at(end, watch).await.ok();
+        }
+        let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
+        let failure = match found {
+            Ok(found) if found.is_empty() => no_address(&host, family),
+            Ok(found) => return Ok(found),
+            Err(error) => failed(&host, family, &error, alive == Some(true)),
+        };
+        Err(match failed_expansion {
+            // The host may come from a redirect and contain a secret, so only the domain is shown.
+            Some(domain) if failure.hint.is_empty() => failure.with_hint(format!(
+                "the lookup in the search domain {domain} failed; if the name belongs to that \
+                 domain, check its DNS servers"
+            )),
+            Some(_) | None => failure,
+        })
+    }
+
+    /// The system's first name server with an address of this family.
+    pub(crate) async fn server(&self, family: IpFamily) -> Result<SocketAddr, Failure> {
+        let names = self.system.names().await;
+        let mut servers = names.addresses.iter().copied();
+        let found = servers.find(|server| family.includes(server.ip()));
+        found.ok_or_else(|| match family {
+            IpFamily::Any => no_server("DNS server"),
+            IpFamily::V4 => no_server("DNS server with an IPv4 address"),
+            IpFamily::V6 => no_server("DNS server with an IPv6 address"),
+        })
+    }
+
+    /// Queries the record types of `family`.
+    async fn lookups(
+        &self,
+        names: &DnsConfig,
+        name: &Name,
+        family: IpFamily,
+        time_limit: Duration,
+    ) -> Found {
+        let ask = |record| names.query(name, record, time_limit);
+        match family {
+            IpFamily::V4 => ask(RecordType::A).await,
+            IpFamily::V6 => ask(RecordType::AAAA).await,
+            IpFamily::Any => {
+                let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
+                tokio::pin!(v6, v4);
+                let (v6, v4) = both_families(v6, v4, self.resolution_delay).await;
+                merge_families(v6, v4)
+            }
+        }
+    }
+}
+
+fn parse_name(host: &str) -> Result<Name, Failure> {
+    Name::from_ascii(host).map_err(|_| {
+        let text = format!("{host} is not a valid hostname");
+        Failure::down(ReasonCode::DnsFailure, text)
+    })
+}
+
+fn known_hosts(names: &DnsConfig, name: &Name, family: IpFamily) -> Vec<IpAddr> {
+    let of = |record| {
+        let query = Query::query(name.clone(), record);
+        let found = names.hosts.lookup_static_host(&query);
+        let answers = found
+            .into_iter()
+            .flat_map(|lookup| lookup.answers().to_vec());
+        answers
+            .filter_map(|record| record.data.ip_addr())
+            .collect::<Vec<_>>()
+    };
+    // Most development servers listen on IPv4, so it comes first here.
+    let (v4, v6) = (wants(family, IpFamily::V4), wants(family, IpFamily::V6));
+    let mut known = if v4 { of(RecordType::A) } else { Vec::new() };
+    if v6 {
+        known.extend(of(RecordType::AAAA));
+    }
+    known
+}
+
+/// Merges the AAAA and A results. A name is nonexistent only if both agree, because some name
+/// servers return NXDOMAIN for a name without an IPv6 address.
+fn merge_families(v6: Found, v4: Found) -> Found {
+    match (v6, v4) {
+        (Ok(mut v6), Ok(v4)) => {
+            v6.extend(v4);
+            Ok(v6)
+        }
+        (Ok(found), Err(error)) | (Err(error), Ok(found)) => {
+            if !found.is_empty() || error.is_nx_domain() {
+                Ok(found)
+            } else {
+                Err(error)
+            }
+        }
+        (Err(v6), Err(v4)) => {
+            // Prefer any response to none, and a server failure to NXDOMAIN for only one family.
+            let prefers_v6 = is_no_response(&v4) || (v4.is_nx_domain() && !is_no_response(&v6));
+            Err(if prefers_v6 { v6 } else { v4 })
+        }
+    }
+}
+
+/// Runs two lookups concurrently. Once one has addresses, the other gets only `more` time.
+async fn both_families<E, F>(
+    mut v6: Pin<&mut F>,
+    mut v4: Pin<&mut F>,
+    more: Duration,
+) -> (F::Output, F::Output)
+where
+    F: Future<Output = Result<Vec<IpAddr>, E>>,
+{
+    tokio::select! {
+        found = &mut v6 => {
+            let other = other_family(&found, v4, more).await;
+            (found, other)
+        }
+        found = &mut v4 => {
+            let other = other_family(&found, v6, more).await;
+            (other, found)
+        }
+    }
+}
+
+async fn other_family<E>(
+    found: &Result<Vec<IpAddr>, E>,
+    other: impl Future<Output = Result<Vec<IpAddr>, E>>,
+    more: Duration,
+) -> Result<Vec<IpAddr>, E> {
+    match found {
+        Ok(found) if !found.is_empty() => {
+            let in_time = tokio::time::timeout(more, other).await;
+            in_time.unwrap_or_else(|_| Ok(Vec::new()))
+        }
+        _ => other.await,
+    }
+}
+
+/// After a delay, tests whether the resolver responds. Every resolver knows the root name servers.
+async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> bool {
+    tokio::time::sleep(LIVENESS_PROBE_DELAY.min(time_limit / 2)).await;
+    match names.query(&Name::root(), RecordType::NS, time_limit).await {
+        Ok(_) => true,
+        Err(error) => !is_no_response(&error),
+    }
+}
+
+/// Whether no name server responded.
+fn is_no_response(error: &NetError) -> bool {
+    !matches!(error, NetError::Dns(_))
+}
+
+fn no_server(what: &str) -> Failure {
+    let text = format!("no {what} is configured on the agent's host");
+    Failure::inconclusive(ReasonCode::AgentResolver, text)
+        .with_hint("add one to /etc/resolv.conf on the agent's host")
+}
+
+/// The hint for an unusable system resolver.
+pub(crate) const RESOLVER_HINT: &str =
+    "check the DNS servers in /etc/resolv.conf on the agent's host";
+
+fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
+    if let NetError::Io(error) = error
+        && let Some(failure) = failure::exhausted(error)
+    {
+        return failure;
+    }
+    match error {
+        error if error.is_nx_domain() => {
+            let text = match alias_target(host, error) {
+                Some(target) => format!("{host} is a CNAME to {target}, which does not exist"),
+                None => format!("{host} does not exist"),
+            };
+            Failure::down(ReasonCode::DnsNxdomain, text)
+        }
+        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::inconclusive(
+            ReasonCode::AgentResolver,
+            "the agent's DNS resolver refused the query",
+        )
+        .with_hint(RESOLVER_HINT),
+        NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
+            ReasonCode::DnsFailure,
+            format!(
+                "{host} cannot be resolved: the DNS resolver returned {}",
+                Rcode((*code).into())
+            ),
+        )
+        .with_hint("check the domain's DNS servers and, if it uses DNSSEC, its signatures"),
+        NetError::Dns(_) => no_address(host, family),
+        _ if alive => {
+            let text = format!("{host} cannot be resolved: its DNS servers did not respond");
+            Failure::down(ReasonCode::DnsFailure, text)
+        }
+        _ => Failure::inconclusive(
+            ReasonCode::AgentResolver,
+            "the agent's DNS resolver did not respond",
+        )
+        .with_hint(RESOLVER_HINT),
+    }
+}
+
+/// A name in lowercase, without its trailing dot.
+pub(crate) fn shown(name: &Name) -> String {
+    let text = name.to_ascii().to_ascii_lowercase();
+    let bare = text.strip_suffix('.').filter(|bare| !bare.is_empty());
+    bare.unwrap_or(&text).to_owned()
+}
+
+/// The name that a negative answer is about, if the lookup of `host` followed a CNAME to it.
+fn alias_target(host: &str, error: &NetError) -> Option<String> {
+    let NetError::Dns(DnsError::NoRecordsFound(negative)) = error else {
+        return None;
+    };
+    let name = shown(negative.query.name());
+    (!name.eq_ignore_ascii_case(host.trim_end_matches('.'))).then_some(name)
+}
+
+fn no_address(host: &str, family: IpFamily) -> Failure {
+    let what = match family {
+        IpFamily::Any => "no address",
+        IpFamily::V4 => "no IPv4 address",
+        IpFamily::V6 => "no IPv6 address",
+    };
+    Failure::down(ReasonCode::DnsFailure, format!("{host} has {what}"))
+}
+
+fn is_localhost(host: &str) -> bool {
+    let host = host.trim_end_matches('.');
+    host == "localhost" || host.ends_with(".localhost")
+}
+
+/// `localhost` always resolves to loopback, regardless of DNS (RFC 6761).
+fn localhost(family: IpFamily) -> Vec<IpAddr> {
+    let both = [
+        IpAddr::from(Ipv4Addr::LOCALHOST),
+        Ipv6Addr::LOCALHOST.into(),
+    ];
+    both.into_iter().filter(|ip| family.includes(*ip)).collect()
+}
+
+fn wants(family: IpFamily, one: IpFamily) -> bool {
+    family == IpFamily::Any || family == one
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,130 @@
+//! Name resolution through the DNS server that a monitor specifies with `--resolver`.
+//!
+//! Only that server is queried, for the name as written. The resolver library is not used, because
+//! it answers for `localhost` and other special names itself.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use hickory_resolver::proto::op::{Message, ResponseCode};
+use hickory_resolver::proto::rr::RecordType;
+use tokio::time::{Instant, timeout_at};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::CustomResolver;
+use vigilmon_model::monitor::dns::Rcode;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
+use vigilmon_runtime::clock;
+
+use super::{Resolver, both_families, no_address, parse_name};
+use crate::check::failure::Failure;
+use crate::check::protocols::dns;
+use crate::check::trace::Trace;
+use crate::check::transport::connect;
+
+/// The query limit per record type. A server that does not recurse may return one CNAME at a time.
+const QUERIES_MAX: usize = 8;
+
+impl Resolver {
+    /// The addresses of a name according to `server`, IPv6 first; never an empty list.
+    pub(in crate::check) async fn resolve_through(
+        &self,
+        server: &CustomResolver,
+        policy: &AddressPolicy,
+        host: &str,
+        family: IpFamily,
+        time_limit: Duration,
+    ) -> Result<Vec<IpAddr>, Failure> {
+        connect::permitted(vec![server.address.ip()], policy)?;
+        let deadline = clock::by_timers() + time_limit;
+        let query = |record| lookup(server, host, record, deadline);
+        let (v6, v4) = match family {
+            IpFamily::V4 => (Ok(Vec::new()), query(RecordType::A).await),
+            IpFamily::V6 => (query(RecordType::AAAA).await, Ok(Vec::new())),
+            IpFamily::Any => {
+                let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
+                tokio::pin!(v6, v4);
+                both_families(v6, v4, self.resolution_delay).await
+            }
+        };
+        let found: Vec<IpAddr> = v6.iter().chain(&v4).flatten().copied().collect();
+        if !found.is_empty() {
+            return Ok(found);
+        }
+        // The failure of the A query comes first, because some servers mishandle AAAA queries.
+        v4.and(v6)?;
+        Err(no_address(host, family))
+    }
+}
+
+/// The addresses of one record type; empty if the name exists without any.
+async fn lookup(
+    server: &CustomResolver,
+    host: &str,
+    record: RecordType,
+    deadline: Instant,
+) -> Result<Vec<IpAddr>, Failure> {
+    let mut name = parse_name(host)?;
+    for _ in 0..QUERIES_MAX {
+        let question = dns::question(name.clone(), record);
+        // The phases of the query are all part of the check's DNS phase.
+        let mut trace = Trace::begin();
+        let query = dns::query(server.address, server.transport, question, true, &mut trace);
+        let response = match timeout_at(deadline, query).await {
+            Ok(response) => response.map_err(|failure| unreachable(server, failure))?,
+            Err(_) => return Err(unusable(server, "did not respond")),
+        };
+        let alias = dns::aliases(&response, &name).pop();
+        check_rcode(&response, server, host, alias.as_deref())?;
+        let records = response.answers.iter();
+        let records = records.filter(|answer| answer.record_type() == record);
+        let found: Vec<IpAddr> = records.filter_map(|answer| answer.data.ip_addr()).collect();
+        match alias {
+            Some(alias) if found.is_empty() && !response.metadata.recursion_available => {
+                name = parse_name(&alias)?;
+            }
+            Some(_) | None => return Ok(found),
+        }
+    }
+    let text = format!("{host} cannot be resolved: its CNAME records form a loop or a long chain");
+    Err(Failure::down(ReasonCode::DnsFailure, text))
+}
+
+fn check_rcode(
+    response: &Message,
+    server: &CustomResolver,
+    host: &str,
+    alias: Option<&str>,
+) -> Result<(), Failure> {
+    match response.metadata.response_code {
+        ResponseCode::NoError => Ok(()),
+        ResponseCode::NXDomain => {
+            let subject = match alias {
+                Some(alias) => format!("{host} is a CNAME to {alias}, which"),
+                None => host.to_owned(),
+            };
+            let text = format!("{subject} does not exist according to the resolver {server}");
+            Err(Failure::down(ReasonCode::DnsNxdomain, text))
+        }
+        ResponseCode::Refused => Err(unusable(server, "refused the query")),
+        code => {
+            let code = Rcode(code.into());
+            let text = format!("{host} cannot be resolved: the resolver {server} returned {code}");
+            Err(Failure::down(ReasonCode::DnsFailure, text))
+        }
+    }
+}
+
+/// A failed exchange with the resolver is no evidence about the target.
+fn unreachable(server: &CustomResolver, failure: Failure) -> Failure {
+    match &failure.outcome {
+        Outcome::Down(reason) => unusable(server, &format!("did not respond: {}", reason.text)),
+        Outcome::Up | Outcome::Degraded(_) | Outcome::Inconclusive(_) => failure,
+    }
+}
+
+fn unusable(server: &CustomResolver, problem: &str) -> Failure {
+    let text = format!("the resolver {server} {problem}");
+    Failure::inconclusive(ReasonCode::AgentResolver, text)
+        .with_hint("check --resolver, and that the server accepts queries from the agent")
+}

@@ -1,0 +1,341 @@
+//! Loads the system's DNS configuration (name servers, search list and hosts file), and queries its
+//! name servers.
+//!
+//! Like the system resolver, the agent reloads both files when they change, for example after a new
+//! DHCP lease or VPN connection. It polls them at most once per second.
+//!
+//! Name servers are queried in order and may know different names, as with a private server before
+//! a public one. A later server can therefore supply an address, but its negative answer does not
+//! count while an earlier server may still respond.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::{Duration, SystemTime};
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use hickory_resolver::Hosts;
+use hickory_resolver::config::{
+    ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
+};
+use hickory_resolver::net::NetError;
+use hickory_resolver::proto::rr::{Name, RecordType};
+use resolv_conf::Config as ResolvConf;
+use tracing::{info, warn};
+use vigilmon_runtime::clock::Stopwatch;
+
+use crate::check::transport::sockets::{ResolverRuntime, resolver_shortages};
+
+type Server = hickory_resolver::Resolver<ResolverRuntime>;
+
+/// Maximum number of pending queries on one TCP connection: half of all message IDs. Over UDP, each
+/// query has its own socket.
+const PENDING_QUERIES_MAX: usize = 32_768;
+/// The maximum number of name servers used. The system resolver uses three.
+const SERVERS_MAX: usize = 8;
+/// The maximum number of search domains used.
+const SEARCH_MAX: usize = 32;
+/// glibc caps `options ndots` at this value.
+const NDOTS_MAX: usize = 15;
+/// The read limit for each file, in bytes. Ad-blocking hosts files reach several megabytes.
+const FILE_MAX: u64 = 32 * 1024 * 1024;
+
+/// The configuration files and the resolver's timing.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    pub(super) resolv_conf: PathBuf,
+    pub(super) hosts: PathBuf,
+    /// The port of all name servers, which `resolv.conf` does not specify.
+    pub(super) port: u16,
+    /// The timeout of one query to one name server.
+    pub(super) query_timeout: Duration,
+    pub(super) retries: usize,
+    /// How long to wait for a name server before also querying the next.
+    pub(super) next_server: Duration,
+    /// The minimum interval between polls of the files.
+    pub(super) poll_interval: Duration,
+}
+
+impl Default for Source {
+    fn default() -> Self {
+        Self {
+            resolv_conf: "/etc/resolv.conf".into(),
+            hosts: "/etc/hosts".into(),
+            port: 53,
+            query_timeout: Duration::from_secs(2),
+            retries: 1,
+            next_server: Duration::from_secs(1),
+            poll_interval: Duration::from_secs(1),
+        }
+    }
+}
+
+/// A file's modification time and size, used to detect changes.
+type Version = Option<(Option<SystemTime>, u64)>;
+
+impl Source {
+    fn versions(&self) -> [Version; 2] {
+        [&self.resolv_conf, &self.hosts].map(|path| {
+            let metadata = fs::metadata(path).ok()?;
+            Some((metadata.modified().ok(), metadata.len()))
+        })
+    }
+}
+
+/// The system's DNS configuration, reloaded when it changes.
+#[derive(Debug)]
+pub(super) struct System {
+    source: Source,
+    since: Stopwatch,
+    /// The time of the last poll, in milliseconds on `since`.
+    polled_at: AtomicU64,
+    current: RwLock<Arc<DnsConfig>>,
+}
+
+impl System {
+    pub(super) fn read(source: Source) -> Self {
+        Self {
+            current: RwLock::new(Arc::new(DnsConfig::read(&source))),
+            source,
+            since: Stopwatch::start(),
+            polled_at: AtomicU64::new(0),
+        }
+    }
+
+    /// The current configuration, reloaded if a file has changed.
+    pub(super) async fn names(&self) -> Arc<DnsConfig> {
+        let names = self.known();
+        if !self.is_due() || self.source.versions() == names.versions {
+            return names;
+        }
+        let source = self.source.clone();
+        // The files may be large, and reading them must not block other checks.
+        let read = tokio::task::spawn_blocking(move || DnsConfig::read(&source)).await;
+        if let Ok(read) = read {
+            info!(
+                servers = read.servers.len(),
+                "system DNS configuration changed"
+            );
+            let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+            *current = Arc::new(read);
+        }
+        self.known()
+    }
+
+    fn known(&self) -> Arc<DnsConfig> {
+        let current = self.current.read();
+        Arc::clone(&current.unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Whether the files are due to be polled. Only one concurrent caller gets `true`.
+    fn is_due(&self) -> bool {
+        let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+        let (now, last) = (
+            millis(self.since.elapsed()),
+            self.polled_at.load(Ordering::Relaxed),
+        );
+        let looks = || {
+            let swapped =
+                self.polled_at
+                    .compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed);
+            swapped.is_ok()
+        };
+        now.saturating_sub(last) >= millis(self.source.poll_interval) && looks()
+    }
+}
+
+/// A snapshot of the DNS configuration.
+#[derive(Debug)]
+pub(super) struct DnsConfig {
+    versions: [Version; 2],
+    /// In file order. May be empty.
+    servers: Vec<Server>,
+    /// The addresses of the name servers.
+    pub(super) addresses: Vec<SocketAddr>,
+    next_server: Duration,
+    search: Vec<Name>,
+    /// A name with fewer dots is looked for in the search list first.
+    ndots: usize,
+    pub(super) hosts: Hosts,
+}
+
+/// The result of a lookup for one address family.
+pub(super) type Found = Result<Vec<IpAddr>, NetError>;
+
+impl DnsConfig {
+    fn read(source: &Source) -> Self {
+        // Record the versions first, so that the next poll detects a concurrent change.
+        let versions = source.versions();
+        let text = content(&source.resolv_conf).unwrap_or_default();
+        let (conf, _) = ResolvConf::parse_with_errors(&text);
+        let ips = conf.nameservers.iter().take(SERVERS_MAX).map(IpAddr::from);
+        let addresses = ips.clone().map(|ip| SocketAddr::new(ip, source.port));
+        let servers: Vec<Server> = ips
+            .filter_map(|ip| {
+                let built = server(ip, source, conf.edns0);
+                let log_error = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
+                built.inspect_err(log_error).ok()
+            })
+            .collect();
+        if servers.is_empty() {
+            let path = source.resolv_conf.display();
+            warn!(%path, "no DNS server is configured, hostnames will not resolve");
+        }
+        let mut search: Vec<Name> = Vec::new();
+        let domains = conf.get_last_search_or_domain().map(ToOwned::to_owned);
+        let mut domains: Vec<String> = domains.take(SEARCH_MAX).collect();
+        // As in glibc, the domain of the machine's hostname is only the default.
+        if domains.is_empty() {
+            domains.extend(conf.get_system_domain());
+        }
+        for domain in domains {
+            let domain = Name::from_str_relaxed(&domain).ok();
+            search.extend(domain.filter(|domain| !domain.is_root() && !search.contains(domain)));
+        }
+        let mut hosts = Hosts::default();
+        if let Ok(file) = File::open(&source.hosts) {
+            // On a read error, keep the lines parsed so far.
+            let _ = hosts.read_hosts_conf(file.take(FILE_MAX));
+        }
+        Self {
+            versions,
+            servers,
+            addresses: addresses.collect(),
+            next_server: source.next_server,
+            search,
+            ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
+            hosts,
+        }
+    }
+
+    pub(super) fn has_servers(&self) -> bool {
+        !self.servers.is_empty()
+    }
+
+    /// The fully qualified names to try, in order.
+    pub(super) fn candidates(&self, name: &Name) -> Vec<Name> {
+        let mut literal = name.clone();
+        literal.set_fqdn(true);
+        if name.is_fqdn() {
+            return vec![literal];
+        }
+        let below = |domain: &Name| {
+            let mut below = name.clone().append_domain(domain).ok()?;
+            below.set_fqdn(true);
+            Some(below)
+        };
+        let mut names: Vec<Name> = self.search.iter().filter_map(below).collect();
+        let dots = usize::from(name.num_labels()).saturating_sub(1);
+        let index = if dots >= self.ndots { 0 } else { names.len() };
+        names.insert(index, literal);
+        names
+    }
+
+    /// Queries the name servers in order, starting the next when one fails or is slow. The first
+    /// addresses received win. A negative answer counts only after all earlier servers have failed.
+    pub(super) async fn query(
+        &self,
+        name: &Name,
+        record: RecordType,
+        time_limit: Duration,
+    ) -> Found {
+        // Leave time to query the second server even in a short check.
+        let delay = self.next_server.min(time_limit / 4);
+        let mut waiting = self.servers.iter().enumerate();
+        let mut answers: Vec<Option<Found>> = self.servers.iter().map(|_| None).collect();
+        let mut running = FuturesUnordered::new();
+        loop {
+            if let Some((index, server)) = waiting.next() {
+                running.push(async move { (index, lookup(server, name, record).await) });
+            }
+            let next = running.next();
+            let ended = if waiting.len() == 0 {
+                next.await
+            } else {
+                tokio::time::timeout(delay, next).await.unwrap_or(None)
+            };
+            if let Some((index, found)) = ended {
+                if found.as_ref().is_ok_and(|found| !found.is_empty()) {
+                    return found;
+                }
+                answers[index] = Some(found);
+            }
+            if let Some(answer) = negative_answer(&mut answers) {
+                return answer;
+            }
+            if running.is_empty() && waiting.len() == 0 {
+                return Err(most_informative(answers));
+            }
+        }
+    }
+}
+
+fn content(path: &PathBuf) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    File::open(path)?.take(FILE_MAX).read_to_end(&mut content)?;
+    Ok(content)
+}
+
+fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<Server, NetError> {
+    let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
+        connection.port = source.port;
+        connection
+    });
+    let server = NameServerConfig::new(ip, true, connections.into());
+    let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
+    let mut options = ResolverOpts::default();
+    options.cache_size = 0;
+    options.use_hosts_file = ResolveHosts::Never;
+    options.timeout = source.query_timeout;
+    options.attempts = source.retries;
+    options.max_active_requests = PENDING_QUERIES_MAX;
+    options.edns0 = edns0;
+    let builder = Server::builder_with_config(config, ResolverRuntime::default());
+    builder.with_options(options).build()
+}
+
+async fn lookup(server: &Server, name: &Name, record: RecordType) -> Found {
+    let shortages = resolver_shortages();
+    match server.lookup(name.clone(), record).await {
+        Err(NetError::NoConnections) if resolver_shortages() != shortages => {
+            Err(io::Error::from_raw_os_error(crate::check::failure::EMFILE).into())
+        }
+        Ok(found) => {
+            let answers = found.answers().iter();
+            Ok(answers.filter_map(|r| r.data.ip_addr()).collect())
+        }
+        Err(error) if error.is_no_records_found() && !error.is_nx_domain() => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
+}
+
+/// The negative answer of the first server that did not fail. `None` while an earlier server may
+/// still respond.
+fn negative_answer(answers: &mut [Option<Found>]) -> Option<Found> {
+    for answer in answers {
+        match answer {
+            None => return None,
+            Some(Ok(_)) => return answer.take(),
+            Some(Err(error)) if error.is_nx_domain() => return answer.take(),
+            Some(Err(_)) => {}
+        }
+    }
+    None
+}
+
+/// Selects the error to report: a server failure, else REFUSED, else no response.
+fn most_informative(answers: Vec<Option<Found>>) -> NetError {
+    use hickory_resolver::net::DnsError;
+    use hickory_resolver::proto::op::ResponseCode;
+    let errors = answers.into_iter().flatten().filter_map(Result::err);
+    let rank = |error: &NetError| match error {
+        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => 1,
+        NetError::Dns(_) => 0,
+        _ => 2,
+    };
+    errors.min_by_key(rank).unwrap_or(NetError::Timeout)
+}

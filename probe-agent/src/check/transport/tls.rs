@@ -1,0 +1,182 @@
+//! The TLS handshake of a check (TLS 1.2 and 1.3 only).
+//!
+//! Each handshake has its own verifier, which records the server's certificate before verifying it,
+//! so that an expired or untrusted one can be described. Session resumption is disabled, because it
+//! would skip the certificate.
+//!
+//! [`trust`] verifies certificates. A check that disables verification accepts every certificate,
+//! including those that `webpki` cannot parse.
+
+mod certificate;
+mod client_auth;
+mod own;
+mod p521;
+mod refused;
+mod trust;
+mod unverified;
+mod verifier;
+
+use std::sync::Arc;
+
+use rustls::ClientConfig;
+use rustls::client::Resumption;
+use rustls_pki_types::{CertificateDer, ServerName};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tracing::warn;
+use vigilmon_model::certificate::Expiry;
+use vigilmon_model::monitor::OwnCertificates;
+use vigilmon_model::outcome::ReasonCode;
+
+pub(in crate::check) use self::certificate::{identify, not_after};
+pub(in crate::check) use self::client_auth::ClientAuth;
+use self::own::Cache;
+pub(in crate::check) use self::refused::{STARTTLS_HINT, client_certificate_alert};
+use self::trust::{Earliest, Trust};
+use self::verifier::Verifier;
+use crate::check::failure::Failure;
+use crate::check::trace::{Phase, Trace};
+
+/// The TLS configuration shared by all checks.
+#[derive(Debug)]
+pub(crate) struct Tls {
+    base: ClientConfig,
+    trust: Arc<Trust>,
+    monitor_certificates: Cache,
+}
+
+/// The server of a handshake, and the monitor's TLS settings.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Peer<'a> {
+    /// The name that the certificate must cover.
+    pub(crate) host: &'a str,
+    /// Whether certificate verification is skipped.
+    pub(crate) insecure: bool,
+    /// Whether a trusted certificate is accepted for any hostname.
+    pub(crate) any_name: bool,
+    /// The monitor's CAs and client certificate.
+    pub(crate) own: &'a OwnCertificates,
+}
+
+impl Tls {
+    /// Trusts `extra_roots` and the system's CAs. Uses Mozilla's CAs if the system has none, as in
+    /// an empty container.
+    pub(crate) fn new(extra_roots: Vec<CertificateDer<'static>>) -> Result<Self, rustls::Error> {
+        let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+        provider.kx_groups.push(&p521::P521);
+        let provider = Arc::new(provider);
+        let mut trust = Trust::new(Arc::clone(&provider));
+        for certificate in rustls_native_certs::load_native_certs().certs {
+            trust.add(certificate);
+        }
+        if trust.is_empty() {
+            warn!("no system CA certificates found, using the built-in ones");
+            trust.add_built_in();
+        }
+        for root in extra_roots {
+            if !trust.add(root) {
+                return Err(rustls::CertificateError::BadEncoding.into());
+            }
+        }
+        let trust = Arc::new(trust);
+        let verifier = Verifier::new(&trust, false, false);
+        let mut base = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_no_client_auth();
+        base.resumption = Resumption::disabled();
+        base.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        Ok(Self {
+            base,
+            trust,
+            monitor_certificates: Cache::default(),
+        })
+    }
+
+    /// Performs a handshake for HTTP.
+    pub(crate) async fn handshake(
+        &self,
+        stream: TcpStream,
+        peer: Peer<'_>,
+        trace: &mut Trace,
+    ) -> Result<TlsStream<TcpStream>, Failure> {
+        let protocols = match trace.http1_only {
+            true => vec![b"http/1.1".to_vec()],
+            false => self.base.alpn_protocols.clone(),
+        };
+        let connected = self.handshake_for(protocols, stream, peer, trace).await;
+        // HTTP has no STARTTLS.
+        connected.map_err(|failure| match failure.hint == STARTTLS_HINT {
+            true => failure.with_hint("if the server does not use TLS on this port, use http://"),
+            false => failure,
+        })
+    }
+
+    /// Performs a handshake that offers `protocols` with ALPN (RFC 7301). With an empty list, the
+    /// server uses its default protocol.
+    pub(crate) async fn handshake_for(
+        &self,
+        protocols: Vec<Vec<u8>>,
+        stream: TcpStream,
+        peer: Peer<'_>,
+        trace: &mut Trace,
+    ) -> Result<TlsStream<TcpStream>, Failure> {
+        let own = self.monitor_certificates.read(peer.own, &self.trust)?;
+        let host = peer.host;
+        trace.enter(Phase::Tls);
+        // IPv6 addresses are bracketed in URLs, but not in certificates.
+        let bare = host.trim_start_matches('[').trim_end_matches(']');
+        let name = ServerName::try_from(bare.to_owned()).map_err(|_| {
+            let text = format!("{host} is not a valid TLS server name");
+            Failure::down(ReasonCode::TlsHandshake, text)
+        })?;
+        // Nagle's algorithm would delay the handshake's small consecutive records.
+        let _ = stream.set_nodelay(true);
+        let trust = own.trust.as_ref().unwrap_or(&self.trust);
+        let verifier = Arc::new(Verifier::new(trust, peer.insecure, peer.any_name));
+        let after_redirect = !trace.redirects.is_empty();
+        let client_auth = Arc::new(ClientAuth::new(own.client, after_redirect));
+        trace.client_auth = Some(Arc::clone(&client_auth));
+        let mut config = self.base.clone();
+        config.client_auth_cert_resolver = Arc::<ClientAuth>::clone(&client_auth);
+        config
+            .dangerous()
+            .set_certificate_verifier(Arc::<Verifier>::clone(&verifier));
+        config.alpn_protocols = protocols;
+        let connected = TlsConnector::from(Arc::new(config))
+            .connect(name, stream)
+            .await;
+        trace.certificate = verifier.leaf.get().cloned();
+        let stream = connected.map_err(|error| {
+            let rejection = verifier.rejection.get().cloned();
+            rejection.unwrap_or_else(|| refused::failed(&error, bare, client_auth.was_requested()))
+        })?;
+        let expiry = verifier
+            .earliest
+            .get()
+            .map(|earliest| expiry(earliest, host, trace));
+        let all = trace.expiry.take().into_iter().chain(expiry);
+        trace.expiry = all.min_by_key(|expiry| expiry.validity.not_after);
+        trace.leave();
+        Ok(stream)
+    }
+}
+
+/// Names the certificate, unless it is the server certificate of the monitor's own target.
+fn expiry(earliest: &Earliest, host: &str, trace: &Trace) -> Expiry {
+    const HTTPS_PORT: u16 = 443;
+    let after_redirect = !trace.redirects.is_empty();
+    let server = match trace.address.map(|address| address.port()) {
+        _ if !after_redirect => host.to_owned(),
+        // The host comes from a response, which may repeat a secret.
+        None | Some(HTTPS_PORT) => trace.secrets.mask(host),
+        Some(port) => format!("{}:{port}", trace.secrets.mask(host)),
+    };
+    match &earliest.ca {
+        Some(ca) => Expiry::new(earliest.validity, &format!("{ca} for {server}"), true),
+        None if after_redirect => Expiry::new(earliest.validity, &server, false),
+        None => earliest.validity.into(),
+    }
+}

@@ -1,0 +1,10 @@
+//! Vigilmon's processes, and clients of its interfaces.
+
+pub mod agent;
+pub mod cli;
+pub mod cluster;
+pub mod command_line;
+pub mod crowd;
+pub mod rest;
+pub mod up;
+pub mod visitor;
