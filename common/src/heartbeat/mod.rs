@@ -100,7 +100,7 @@ pub const EARLY_MAX: Duration = Duration::from_secs(300);
 /// The prefix of the reason for a missed ping, which adds nothing to the time of the last ping.
 pub(crate) const NO_PING: &str = "no ping";
 
-/// A heartbeat's settings. Always valid, because they are created only by validating a draft.
+/// A heartbeat's settings. They were valid when they were saved.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct HeartbeatSpec {
@@ -125,6 +125,27 @@ pub struct HeartbeatSpec {
     pub depends_on: Vec<MonitorId>,
     /// The description and runbook URL.
     pub annotations: Annotations,
+}
+
+impl HeartbeatSpec {
+    /// A specification with the default settings, for callers that set the fields without validation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(name: Name, schedule: Schedule) -> Self {
+        Self {
+            name,
+            grace: schedule.default_grace(),
+            schedule,
+            max_run: None,
+            alarm_before_first_ping: false,
+            post_only: false,
+            severity: Severity::default(),
+            labels: BTreeMap::new(),
+            notify: Vec::new(),
+            depends_on: Vec::new(),
+            annotations: Annotations::default(),
+        }
+    }
 }
 
 /// A stored heartbeat: its specification and the coordinator's metadata.

@@ -56,7 +56,8 @@ carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 ///
 /// # Errors
 /// The settings are invalid.
-pub(super) fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
+#[doc(hidden)]
+pub fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
     let mut problems = Problems::none();
     let Some(draft) = kind_draft_from_wire(wire, &mut problems) else {
         return Ok(None);

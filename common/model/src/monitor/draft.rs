@@ -2,8 +2,10 @@
 //!
 //! The CLI, YAML files and the API all produce a [`MonitorDraft`], in which every field is
 //! optional. [`MonitorDraft::check`] returns a [`MonitorSpec`] or *all* errors, with their
-//! user-facing field names. Monitors read from the store or received by an agent pass through the
-//! same validation.
+//! user-facing field names.
+//!
+//! Put new restrictions here, because stored monitors skip this module. [`KindDraft::check`] also
+//! parses the checks of stored and assigned monitors, so it must accept whatever it has ever accepted.
 
 pub(super) mod bounds;
 #[doc(hidden)]

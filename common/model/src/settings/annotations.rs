@@ -30,6 +30,17 @@ pub struct AnnotationsDraft {
 }
 
 impl Annotations {
+    /// Restores values that were validated when they were saved.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stored(description: Option<String>, runbook_url: Option<String>) -> Self {
+        let fields = AnnotationsDraft {
+            description,
+            runbook_url,
+        };
+        Self((fields != AnnotationsDraft::default()).then(|| Arc::new(fields)))
+    }
+
     /// The description. Its only control character is `\n`.
     #[must_use]
     pub fn description(&self) -> Option<&str> {
@@ -65,11 +76,10 @@ impl AnnotationsDraft {
     pub fn check(&self, problems: &mut Problems) -> Annotations {
         let description = trimmed(self.description.as_deref());
         let runbook_url = trimmed(self.runbook_url.as_deref());
-        let valid = Self {
-            description: description.and_then(|text| check_description(text, problems)),
-            runbook_url: runbook_url.and_then(|text| check_runbook_url(text, problems)),
-        };
-        Annotations((valid != Self::default()).then(|| Arc::new(valid)))
+        Annotations::stored(
+            description.and_then(|text| check_description(text, problems)),
+            runbook_url.and_then(|text| check_runbook_url(text, problems)),
+        )
     }
 }
 

@@ -3,20 +3,20 @@
 
 use std::time::Duration;
 
-use vigilmon_common::annotations::AnnotationsDraft;
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::heartbeat::{
-    Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, HeartbeatSpec, KeptBody,
-    LastPing, OpenRun, PingToken, Schedule, Unobserved,
+    Cron, Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody, LastPing,
+    OpenRun, PingToken, Schedule, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
-use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::time::Time;
 
-use super::monitor::parents;
+use super::monitor::labels;
 use super::pings::{signal, signal_code};
 use super::{
-    Invalid, Stored, digest, frame, id, millis, pb, project, raw, required, time, unframe,
+    Invalid, Stored, digest, frame, id, ids, millis, name, parse_field, pb, period, project, raw,
+    required, time, unframe,
 };
 use crate::PingKeyRecord;
 
@@ -74,34 +74,26 @@ impl Stored for Heartbeat {
     }
 }
 
-/// Validates a stored specification like user input. References are not checked, because their
-/// targets may have been removed.
+/// Does not apply the rules for new input, which may have become stricter since the heartbeat was saved.
 fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
-    let is_cron = m.every_ms.is_none();
-    let channel = |c: &bytes::Bytes| Ok(id(c, ChannelId::from_bytes)?.to_string());
-    let notify = m.notify.iter().map(channel);
-    let draft = HeartbeatDraft {
-        every: m.every_ms.map(Duration::from_millis),
-        cron: is_cron.then_some(m.cron),
-        tz: is_cron.then_some(m.time_zone),
-        grace: Some(Duration::from_millis(m.grace_ms)),
-        max_run: Some(Duration::from_millis(m.max_run_ms.unwrap_or_default())),
-        alarm_before_first_ping: Some(m.alarm_before_first_ping),
-        post_only: Some(m.post_only),
-        severity: Some(m.severity),
-        labels: Some(m.labels.into_iter().collect()),
-        notify: Some(notify.collect::<Result<_, Invalid>>()?),
-        name: Some(m.name.clone()),
-        depends_on: Some(parents(&m.depends_on)?),
-        annotations: AnnotationsDraft {
-            description: m.description,
-            runbook_url: m.runbook_url,
-        },
+    let schedule = match m.every_ms {
+        Some(millis) => period(millis).map(Schedule::Every),
+        None => Cron::parse(&m.cron, &m.time_zone)
+            .map(Schedule::Cron)
+            .map_err(Invalid::new),
     };
-    draft.check(&Known::default()).map_err(|problems| {
-        let problems = problems.to_string().replace('\n', "; ");
-        Invalid(format!("heartbeat `{}`: {problems}", m.name))
-    })
+    let schedule = schedule.map_err(|error| Invalid(format!("heartbeat `{}`: {error}", m.name)))?;
+    let mut spec = HeartbeatSpec::new(name(&m.name)?, schedule);
+    spec.grace = Duration::from_millis(m.grace_ms);
+    spec.max_run = m.max_run_ms.and_then(|millis| period(millis).ok());
+    spec.alarm_before_first_ping = m.alarm_before_first_ping;
+    spec.post_only = m.post_only;
+    spec.severity = parse_field(&m.severity)?;
+    spec.labels = labels(m.labels);
+    spec.notify = ids(&m.notify, ChannelId::from_bytes)?;
+    spec.depends_on = ids(&m.depends_on, MonitorId::from_bytes)?;
+    spec.annotations = Annotations::stored(m.description, m.runbook_url);
+    Ok(spec)
 }
 
 fn token_message(token: &PingToken) -> pb::PingToken {

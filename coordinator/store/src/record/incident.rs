@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vigilmon_common::annotations::{Annotations, AnnotationsDraft};
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::{
@@ -12,7 +12,6 @@ use vigilmon_common::incident::{
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
-use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 
 use super::pb::incident::Subject as SubjectMessage;
@@ -145,7 +144,7 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             target: m.target,
             invert: m.invert,
             labels: m.labels.into_iter().collect(),
-            annotations: annotations(m.description, m.runbook_url)?,
+            annotations: Annotations::stored(m.description, m.runbook_url),
         }),
         SubjectMessage::System(m) => Subject::System(SystemFacts {
             project: project::read(&m.project)?,
@@ -154,19 +153,6 @@ fn subject(message: SubjectMessage) -> Result<Subject, Invalid> {
             affected: m.affected,
         }),
     })
-}
-
-fn annotations(
-    description: Option<String>,
-    runbook_url: Option<String>,
-) -> Result<Annotations, Invalid> {
-    let draft = AnnotationsDraft {
-        description,
-        runbook_url,
-    };
-    let mut problems = Problems::none();
-    let annotations = draft.check(&mut problems);
-    problems.or(annotations).map_err(Invalid::new)
 }
 
 pub(super) fn reason_message(reason: &Reason) -> pb::Reason {

@@ -147,3 +147,15 @@ fn parse_field<W: std::str::FromStr<Err: std::fmt::Display>>(text: &str) -> Resu
 fn required<T>(value: Option<T>, field_name: &str) -> Result<T, Invalid> {
     value.ok_or_else(|| Invalid(format!("it has no {field_name}")))
 }
+
+fn ids<I>(list: &[Bytes], make: fn([u8; 16]) -> I) -> Result<Vec<I>, Invalid> {
+    list.iter().map(|bytes| id(bytes, make)).collect()
+}
+
+/// An interval or timeout, which cannot be zero.
+fn period(millis: u64) -> Result<std::time::Duration, Invalid> {
+    required(
+        (millis > 0).then(|| std::time::Duration::from_millis(millis)),
+        "interval or timeout",
+    )
+}

@@ -1,19 +1,23 @@
 //! Storage encoding of monitors and their durable state. The specification is encrypted, because it
 //! may contain credentials for the target.
 
+use std::collections::BTreeMap;
+use std::num::NonZeroU8;
 use std::time::Duration;
 
-use vigilmon_common::annotations::AnnotationsDraft;
+use vigilmon_common::annotations::Annotations;
 use vigilmon_common::decide::{Durable, Flapping, PendingOutage, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
-use vigilmon_common::monitor::draft::{Known, MonitorDraft};
+use vigilmon_common::monitor::draft::common;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
-use vigilmon_common::problem::Problems;
+use vigilmon_common::quorum::Quorum;
 use vigilmon_common::warning::{DegradedWarning, Warned};
-use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
+use vigilmon_proto::convert::spec::{kind_from_wire, kind_to_wire};
 
-use super::{Invalid, frame, id, pb, project, raw, region, required, time, unframe};
+use super::{
+    Invalid, frame, id, ids, parse_field, pb, period, project, raw, region, required, time, unframe,
+};
 
 /// Encryption of secrets at rest.
 pub trait Seal: Send + Sync {
@@ -76,6 +80,47 @@ pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> 
     })
 }
 
+/// Does not apply the rules for new input, which may have become stricter since the monitor was saved.
+fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
+    let kind = m.kind.map_or(Ok(None), |kind| kind_from_wire(&kind.into()));
+    let kind = kind.map_err(|problems| Invalid(problems.to_string().replace('\n', "; ")))?;
+    let kind = required(kind, "type that this version supports")?;
+    let regions = m
+        .regions
+        .iter()
+        .map(|name| region(name))
+        .collect::<Result<_, _>>()?;
+    let count = |n: u32| {
+        u8::try_from(n)
+            .and_then(NonZeroU8::try_from)
+            .map_err(Invalid::new)
+    };
+    let mut spec = MonitorSpec::new(super::name(name)?, kind, regions);
+    spec.invert = m.invert;
+    spec.interval = period(m.interval_ms)?;
+    spec.timeout = period(m.timeout_ms)?;
+    spec.quorum = parse_field(&m.quorum)?;
+    spec.failures = count(m.failures)?;
+    spec.successes = count(m.successes)?;
+    spec.regional_after = Duration::from_millis(m.regional_after_ms);
+    spec.down_after = Duration::from_millis(m.down_after_ms);
+    spec.severity = parse_field(&m.severity)?;
+    spec.labels = labels(m.labels);
+    spec.notify = ids(&m.notify, ChannelId::from_bytes)?;
+    spec.depends_on = ids(&m.depends_on, MonitorId::from_bytes)?;
+    spec.annotations = Annotations::stored(m.description, m.runbook_url);
+    // The decisions rely on this invariant.
+    Quorum::new(spec.quorum, spec.regions.len()).map_err(Invalid::new)?;
+    Ok(spec)
+}
+
+/// Early versions stored label values without Unicode normalization.
+pub(super) fn labels(
+    stored: impl IntoIterator<Item = (String, String)>,
+) -> BTreeMap<String, String> {
+    common::normalized_labels(stored.into_iter().collect())
+}
+
 fn spec_message(spec: &MonitorSpec) -> pb::Spec {
     pb::Spec {
         invert: spec.invert,
@@ -99,51 +144,6 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
         description: spec.annotations.description().map(str::to_owned),
         runbook_url: spec.annotations.runbook_url().map(str::to_owned),
     }
-}
-
-/// Validates a stored specification like user input. References are not checked, because their
-/// targets may have been removed.
-fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
-    let mut problems = Problems::none();
-    let kind = m.kind.map(Into::into);
-    let kind = kind.and_then(|kind| kind_draft_from_wire(&kind, &mut problems));
-    let channel = |c: &bytes::Bytes| Ok(id(c, ChannelId::from_bytes)?.to_string());
-    let draft = MonitorDraft {
-        name: Some(name.to_owned()),
-        kind: Some(required(kind, "type that this version supports")?),
-        invert: Some(m.invert),
-        every: Some(Duration::from_millis(m.interval_ms)),
-        timeout: Some(Duration::from_millis(m.timeout_ms)),
-        regions: Some(m.regions),
-        quorum: Some(m.quorum),
-        failures: Some(m.failures),
-        successes: Some(m.successes),
-        regional_after: Some(Duration::from_millis(m.regional_after_ms)),
-        down_after: Some(Duration::from_millis(m.down_after_ms)),
-        severity: Some(m.severity),
-        labels: Some(m.labels.into_iter().collect()),
-        notify: Some(
-            m.notify
-                .iter()
-                .map(channel)
-                .collect::<Result<_, Invalid>>()?,
-        ),
-        depends_on: Some(parents(&m.depends_on)?),
-        annotations: AnnotationsDraft {
-            description: m.description,
-            runbook_url: m.runbook_url,
-        },
-    };
-    let problems = problems
-        .or(())
-        .and_then(|()| draft.check(&Known::default()));
-    problems.map_err(|problems| Invalid(problems.to_string().replace('\n', "; ")))
-}
-
-/// Stored parents as the references that a draft accepts.
-pub(super) fn parents(stored: &[bytes::Bytes]) -> Result<Vec<String>, Invalid> {
-    let reference = |raw: &bytes::Bytes| Ok(id(raw, MonitorId::from_bytes)?.to_string());
-    stored.iter().map(reference).collect()
 }
 
 /// Encodes a monitor's durable state. Only the ID of the open incident is stored.
@@ -276,4 +276,23 @@ pub(super) fn durable(
 
 fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::samples;
+
+    #[test]
+    fn a_monitor_that_would_be_rejected_as_new_input_still_loads() {
+        let mut monitor = samples::monitor(1);
+        monitor.spec.interval = Duration::from_millis(500);
+        monitor.spec.down_after = Duration::from_hours(48);
+        monitor.spec.labels.insert("a key".into(), "x".repeat(300));
+        monitor.spec.annotations = Annotations::stored(Some("x".repeat(2000)), None);
+        assert_eq!(decode(&encode(&monitor, &Plain), &Plain).unwrap(), monitor);
+
+        monitor.spec.regions.clear();
+        assert!(decode(&encode(&monitor, &Plain), &Plain).is_err());
+    }
 }

@@ -84,7 +84,7 @@ fn annotations() -> AnnotationsDraft {
 }
 
 /// A monitor with everything that a record may carry.
-pub(super) fn monitor(n: u64) -> Monitor {
+pub(crate) fn monitor(n: u64) -> Monitor {
     let draft = MonitorDraft {
         name: Some(format!("monitor {n}")),
         kind: Some(

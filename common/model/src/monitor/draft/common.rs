@@ -70,6 +70,10 @@ pub fn labels(
             problems.add("labels", message, remedy);
         }
     }
+    normalized_labels(labels)
+}
+
+pub fn normalized_labels(labels: BTreeMap<String, String>) -> BTreeMap<String, String> {
     let kept = |value: String| {
         let composed = composed(&value);
         // Normalization expands a few characters. A stored value of maximum length must stay valid.
