@@ -15,6 +15,30 @@ use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::problem::Problems;
 use vigilmon_runtime::supervisor::Supervisor;
 
+/// Defines asynchronous methods of [`Handle`] that run one method of the fleet owner. Each returns a
+/// `Result` with a [`CommandError`]. `cloning` lists the borrowed arguments.
+macro_rules! fleet_commands {
+    ($(
+        $(#[$attribute:meta])*
+        $vis:vis fn $name:ident($($arg:ident: $type:ty),*) -> $output:ty
+            = $method:ident($($value:expr),*) $(, cloning $($borrowed:ident)+)?;
+    )*) => {
+        impl Handle {$(
+            $(#[$attribute])*
+            $vis async fn $name(&self, $($arg: $type),*) -> Result<$output, CommandError> {
+                // Code in the async body would be compiled again in every calling crate.
+                fn create(handle: &Handle, $($arg: $type),*) -> crate::engine::handle::Call<$output> {
+                    $($(let $borrowed = $borrowed.to_owned();)+)?
+                    crate::engine::fleet::command(&handle.project, move |fleet| {
+                        Box::pin(async move { fleet.$method($($value),*).await })
+                    })
+                }
+                self.call(create(self, $($arg),*)).await
+            }
+        )*}
+    };
+}
+
 mod accounts;
 mod administration;
 mod answers;
@@ -69,6 +93,9 @@ pub struct Handle {
     #[doc(hidden)]
     pub tasks: Supervisor,
 }
+
+/// A command for the fleet owner, and the receiver of its result.
+type Call<T> = (fleet::Command, oneshot::Receiver<Result<T, CommandError>>);
 
 impl Handle {
     /// The project's resources.
@@ -144,20 +171,6 @@ impl Handle {
         self.add_monitor(by, draft, false).await
     }
 
-    /// Saves a new monitor that may be paused from the start.
-    #[doc(hidden)]
-    pub async fn add_monitor(
-        &self,
-        by: Actor,
-        draft: MonitorDraft,
-        paused: bool,
-    ) -> Result<Arc<Monitor>, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_monitor(&by, draft, paused).await })
-        })
-        .await
-    }
-
     /// Replaces a monitor's settings with the draft that `edit` returns.
     ///
     /// # Errors
@@ -173,28 +186,6 @@ impl Handle {
             .await
     }
 
-    /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
-    /// are not validated again, so that a monitor can always be paused.
-    #[doc(hidden)]
-    pub async fn change_monitor(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-        edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
-        paused: Option<bool>,
-    ) -> Result<Arc<Monitor>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move {
-                fleet
-                    .update_monitor(&by, &reference, etag, edit, paused)
-                    .await
-            })
-        })
-        .await
-    }
-
     /// Pauses or resumes a monitor. Idempotent.
     ///
     /// # Errors
@@ -208,23 +199,6 @@ impl Handle {
         let no_edit = None::<fn(&MonitorSpec) -> Result<MonitorDraft, Problems>>;
         self.change_monitor(by, reference, None, no_edit, Some(paused))
             .await
-    }
-
-    /// Removes a monitor and resolves its open incident.
-    ///
-    /// # Errors
-    /// The monitor does not exist, or `etag` is set and stale.
-    pub async fn remove_monitor(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-    ) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_monitor(&by, &reference, etag).await })
-        })
-        .await
     }
 
     /// A monitor by ID or name.
@@ -378,14 +352,41 @@ impl Handle {
     }
 
     /// Runs a command on the fleet owner and waits for its result.
-    async fn fleet<T: Send + 'static>(
+    pub(super) async fn fleet<T: Send + 'static>(
         &self,
         run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<T, Failure>>
         + Send
         + 'static,
     ) -> Result<T, CommandError> {
-        let (command, response) = fleet::command(&self.project, run);
+        self.call(fleet::command(&self.project, run)).await
+    }
+
+    async fn call<T>(&self, (command, response): Call<T>) -> Result<T, CommandError> {
         send(&self.fleet, command).await?;
         response.await.map_err(|_| CommandError::stopping())?
     }
+}
+
+fleet_commands! {
+    /// Saves a new monitor that may be paused from the start.
+    #[doc(hidden)]
+    pub fn add_monitor(by: Actor, draft: MonitorDraft, paused: bool) -> Arc<Monitor>
+        = create_monitor(&by, draft, paused);
+
+    /// Edits a monitor and pauses or resumes it in one commit. Without an edit, the stored settings
+    /// are not validated again, so that a monitor can always be paused.
+    #[doc(hidden)]
+    pub fn change_monitor(
+        by: Actor, reference: &str, etag: Option<u64>,
+        edit: Option<impl FnOnce(&MonitorSpec) -> Result<MonitorDraft, Problems> + Send + 'static>,
+        paused: Option<bool>
+    ) -> Arc<Monitor>
+        = update_monitor(&by, &reference, etag, edit, paused), cloning reference;
+
+    /// Removes a monitor and resolves its open incident.
+    ///
+    /// # Errors
+    /// The monitor does not exist, or `etag` is set and stale.
+    pub fn remove_monitor(by: Actor, reference: &str, etag: Option<u64>) -> ()
+        = remove_monitor(&by, &reference, etag), cloning reference;
 }

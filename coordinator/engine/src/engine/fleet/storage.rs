@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use vigilmon_common::fleet::presence::WARM_UP;
 use vigilmon_common::fleet::stages::Stage;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
@@ -17,8 +16,8 @@ use vigilmon_common::storage::{Snapshot, disk, lost_commits};
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, HistoryNo};
 
-use super::{Failure, ProjectFleet, command};
-use crate::engine::command::{CommandError, send};
+use super::{Failure, ProjectFleet};
+use crate::engine::command::CommandError;
 use crate::engine::{Handle, events};
 
 /// How often the history is read while agents upload their buffered results.
@@ -65,7 +64,7 @@ impl Handle {
     /// Opens, updates or resolves the incident of a stage.
     #[doc(hidden)]
     pub async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
-        self.with_fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
+        self.fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
             .await
     }
 
@@ -75,7 +74,7 @@ impl Handle {
     /// # Errors
     /// The store failed, or the engine is stopping.
     pub async fn record_outage(&self, outage: Outage) -> Result<(), CommandError> {
-        self.with_fleet(move |fleet| Box::pin(fleet.record_outage(outage)))
+        self.fleet(move |fleet| Box::pin(fleet.record_outage(outage)))
             .await
     }
 
@@ -125,7 +124,7 @@ impl Handle {
             let directory = self.directory.read();
             Some(directory.monitor_by_id(id)?.spec.name.to_string())
         });
-        self.with_fleet(move |fleet| Box::pin(fleet.resolve_outage(cause, resumed)))
+        self.fleet(move |fleet| Box::pin(fleet.resolve_outage(cause, resumed)))
             .await?;
         Ok(())
     }
@@ -145,7 +144,7 @@ impl Handle {
         let resolved = before.map(|it| lost_commits::resolve_missing(it, is_stored, now));
         let resolved = resolved.unwrap_or_default();
         let cause = lost_commits::cause((from, now), before, &self.storage_snapshot(), &resolved);
-        self.with_fleet(move |fleet| {
+        self.fleet(move |fleet| {
             Box::pin(async move {
                 fleet.open_system(cause, now).await?;
                 for incident in resolved {
@@ -165,17 +164,6 @@ impl Handle {
                 && agent.record.revoked_at.is_none()
                 && agent.record.lost_at.is_none_or(|at| at >= since)
         })
-    }
-
-    async fn with_fleet(
-        &self,
-        run: impl for<'a> FnOnce(&'a mut ProjectFleet<'_>) -> BoxFuture<'a, Result<(), Failure>>
-        + Send
-        + 'static,
-    ) -> Result<(), CommandError> {
-        let (command, response) = command(&self.project, run);
-        send(&self.fleet, command).await?;
-        response.await.map_err(|_| CommandError::stopping())?
     }
 }
 

@@ -11,15 +11,6 @@ use crate::engine::directory::AgentView;
 use crate::engine::fleet::{NewApiToken, RegionSettings};
 
 impl Handle {
-    /// Creates a region unless this project already owns it.
-    ///
-    /// # Errors
-    /// Another project owns it, or the engine is stopping.
-    pub async fn add_region(&self, by: Actor, region: Region) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.add_region(&by, region).await }))
-            .await
-    }
-
     /// Creates a region.
     ///
     /// # Errors
@@ -35,19 +26,6 @@ impl Handle {
             private: None,
         };
         self.create_region_with(by, region, settings).await
-    }
-
-    #[doc(hidden)]
-    pub async fn create_region_with(
-        &self,
-        by: Actor,
-        region: Region,
-        settings: RegionSettings,
-    ) -> Result<RegionRecord, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_region(&by, region, settings).await })
-        })
-        .await
     }
 
     /// Sets a region's display name. `None` derives it from the ID.
@@ -67,42 +45,6 @@ impl Handle {
         self.change_region(by, region, settings).await
     }
 
-    #[doc(hidden)]
-    pub async fn change_region(
-        &self,
-        by: Actor,
-        region: Region,
-        settings: RegionSettings,
-    ) -> Result<RegionRecord, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.update_region(&by, region, settings).await })
-        })
-        .await
-    }
-
-    /// Removes an unused region.
-    ///
-    /// # Errors
-    /// The region does not exist or is in use.
-    pub async fn remove_region(&self, by: Actor, region: Region) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.remove_region(&by, &region).await }))
-            .await
-    }
-
-    /// Revokes an agent, which closes its session, discards its votes and prevents reconnection.
-    ///
-    /// # Errors
-    /// There is no such agent.
-    pub async fn revoke_agent(
-        &self,
-        by: Actor,
-        reference: &str,
-    ) -> Result<Box<AgentView>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| Box::pin(async move { fleet.revoke_agent(&by, &reference).await }))
-            .await
-    }
-
     /// Creates an agent token for a region, and returns its record and secret.
     ///
     /// # Errors
@@ -117,73 +59,64 @@ impl Handle {
         self.create_agent_token_for(by, region, None, label, ttl)
             .await
     }
+}
+
+fleet_commands! {
+    /// Creates a region unless this project already owns it.
+    ///
+    /// # Errors
+    /// Another project owns it, or the engine is stopping.
+    pub fn add_region(by: Actor, region: Region) -> () = add_region(&by, region);
+
+    #[doc(hidden)]
+    pub fn create_region_with(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
+        = create_region(&by, region, settings);
+
+    #[doc(hidden)]
+    pub fn change_region(by: Actor, region: Region, settings: RegionSettings) -> RegionRecord
+        = update_region(&by, region, settings);
+
+    /// Removes an unused region.
+    ///
+    /// # Errors
+    /// The region does not exist or is in use.
+    pub fn remove_region(by: Actor, region: Region) -> () = remove_region(&by, &region);
+
+    /// Revokes an agent, which closes its session, discards its votes and prevents reconnection.
+    ///
+    /// # Errors
+    /// There is no such agent.
+    pub fn revoke_agent(by: Actor, reference: &str) -> Box<AgentView>
+        = revoke_agent(&by, &reference), cloning reference;
 
     /// Like [`Self::create_agent_token`], but can bind the token to one agent name.
     ///
     /// # Errors
     /// The engine is stopping.
-    pub async fn create_agent_token_for(
-        &self,
-        by: Actor,
-        region: Region,
-        agent_name: Option<Name>,
-        label: String,
-        ttl: Option<Duration>,
-    ) -> Result<(AgentTokenRecord, String), CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move {
-                fleet
-                    .create_agent_token(&by, region, agent_name, label, ttl)
-                    .await
-            })
-        })
-        .await
-    }
+    pub fn create_agent_token_for(
+        by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
+    ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);
 
     /// Revokes an agent token, which closes its agents' sessions and discards their votes.
     ///
     /// # Errors
     /// There is no such token.
-    pub async fn revoke_agent_token(
-        &self,
-        by: Actor,
-        reference: &str,
-    ) -> Result<AgentTokenRecord, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.revoke_agent_token(&by, &reference).await })
-        })
-        .await
-    }
+    pub fn revoke_agent_token(by: Actor, reference: &str) -> AgentTokenRecord
+        = revoke_agent_token(&by, &reference), cloning reference;
 
     /// Creates an API token, and returns its record and secret.
     ///
     /// # Errors
     /// The label is taken.
-    pub async fn create_api_token(
-        &self,
-        by: Actor,
-        token: NewApiToken,
-    ) -> Result<(ApiTokenRecord, String), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.create_api_token(&by, token).await }))
-            .await
-    }
+    pub fn create_api_token(by: Actor, token: NewApiToken) -> (ApiTokenRecord, String)
+        = create_api_token(&by, token);
 
     /// Revokes an API token.
     ///
     /// # Errors
     /// There is no such token, or it is the last valid admin token of `default`.
-    pub async fn revoke_api_token(
-        &self,
-        by: Actor,
-        reference: &str,
-    ) -> Result<ApiTokenRecord, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.revoke_api_token(&by, &reference).await })
-        })
-        .await
-    }
+    pub fn revoke_api_token(by: Actor, reference: &str) -> ApiTokenRecord
+        = revoke_api_token(&by, &reference), cloning reference;
 }
 
 #[cfg(test)]

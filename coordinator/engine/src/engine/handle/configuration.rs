@@ -70,46 +70,6 @@ impl Handle {
         .await
     }
 
-    /// Removes a channel that no route, monitor or fallback refers to.
-    ///
-    /// # Errors
-    /// The channel does not exist or is in use.
-    pub async fn remove_channel(&self, by: Actor, reference: &str) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_channel(&by, &reference).await })
-        })
-        .await
-    }
-
-    /// Queues a test notification and returns its idempotency key.
-    ///
-    /// # Errors
-    /// There is no such channel.
-    pub async fn test_channel(&self, by: Actor, reference: &str) -> Result<String, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| Box::pin(async move { fleet.test_channel(&by, &reference).await }))
-            .await
-    }
-
-    /// Queues a finished delivery again with the same idempotency key, and returns the ID of the
-    /// new outbox entry.
-    ///
-    /// # Errors
-    /// There is no such channel, or the notification's content is not stored.
-    pub async fn resend_delivery(
-        &self,
-        by: Actor,
-        reference: &str,
-        record: DeliveryRecord,
-    ) -> Result<u64, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.resend_delivery(&by, &reference, record).await })
-        })
-        .await
-    }
-
     /// A channel's pending outbox entries, ordered by due time.
     ///
     /// # Errors
@@ -118,58 +78,6 @@ impl Handle {
         let waiting = self.context.notifier.waiting(channel).await;
         let busy = "the notifier is not responding".to_owned();
         waiting.ok_or(CommandError::Unavailable(busy))
-    }
-
-    /// Creates a route, or replaces the one whose ID and optional etag are in `replaces`.
-    ///
-    /// # Errors
-    /// The draft is invalid, its name is taken, or the etag is stale.
-    pub async fn save_route(
-        &self,
-        by: Actor,
-        draft: RouteDraft,
-        replaces: Option<(RouteId, Option<u64>)>,
-    ) -> Result<Route, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.save_route(&by, draft, replaces).await })
-        })
-        .await
-    }
-
-    /// Removes a route.
-    ///
-    /// # Errors
-    /// There is no such route.
-    pub async fn remove_route(&self, by: Actor, reference: &str) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| Box::pin(async move { fleet.remove_route(&by, &reference).await }))
-            .await
-    }
-
-    /// # Errors
-    /// The draft is invalid, or its name is taken.
-    pub async fn create_silence(
-        &self,
-        by: Actor,
-        draft: SilenceDraft,
-    ) -> Result<Silence, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.create_silence(&by, &draft).await }))
-            .await
-    }
-
-    /// Ends a silence, or deletes it if it has not started.
-    ///
-    /// # Errors
-    /// No active or scheduled silence has this name or ID.
-    pub async fn remove_silence(
-        &self,
-        by: Actor,
-        reference: String,
-    ) -> Result<Silence, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_silence(&by, &reference).await })
-        })
-        .await
     }
 
     // ---- declarative configuration
@@ -247,22 +155,66 @@ impl Handle {
             }
         }
     }
+}
+
+fleet_commands! {
+    /// Removes a channel that no route, monitor or fallback refers to.
+    ///
+    /// # Errors
+    /// The channel does not exist or is in use.
+    pub fn remove_channel(by: Actor, reference: &str) -> ()
+        = remove_channel(&by, &reference), cloning reference;
+
+    /// Queues a test notification and returns its idempotency key.
+    ///
+    /// # Errors
+    /// There is no such channel.
+    pub fn test_channel(by: Actor, reference: &str) -> String
+        = test_channel(&by, &reference), cloning reference;
+
+    /// Queues a finished delivery again with the same idempotency key, and returns the ID of the
+    /// new outbox entry.
+    ///
+    /// # Errors
+    /// There is no such channel, or the notification's content is not stored.
+    pub fn resend_delivery(by: Actor, reference: &str, record: DeliveryRecord) -> u64
+        = resend_delivery(&by, &reference, record), cloning reference;
+
+    /// Creates a route, or replaces the one whose ID and optional etag are in `replaces`.
+    ///
+    /// # Errors
+    /// The draft is invalid, its name is taken, or the etag is stale.
+    pub fn save_route(
+        by: Actor, draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>
+    ) -> Route = save_route(&by, draft, replaces);
+
+    /// Removes a route.
+    ///
+    /// # Errors
+    /// There is no such route.
+    pub fn remove_route(by: Actor, reference: &str) -> ()
+        = remove_route(&by, &reference), cloning reference;
+
+    /// # Errors
+    /// The draft is invalid, or its name is taken.
+    pub fn create_silence(by: Actor, draft: SilenceDraft) -> Silence = create_silence(&by, &draft);
+
+    /// Ends a silence, or deletes it if it has not started.
+    ///
+    /// # Errors
+    /// No active or scheduled silence has this name or ID.
+    pub fn remove_silence(by: Actor, reference: String) -> Silence
+        = remove_silence(&by, &reference);
 
     /// Records in the audit log that `by` exports the stored secrets.
     ///
     /// # Errors
     /// The entry cannot be stored.
-    pub async fn audit_secret_export(&self, by: Actor) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.audit_secret_export(&by).await }))
-            .await
-    }
+    pub fn audit_secret_export(by: Actor) -> () = audit_secret_export(&by);
 
     /// Applies a plan atomically.
     ///
     /// # Errors
     /// The configuration has changed since the plan was computed.
-    pub async fn apply(&self, by: Actor, plan: Plan) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.apply_plan(&by, plan).await }))
-            .await
-    }
+    pub fn apply(by: Actor, plan: Plan) -> () = apply_plan(&by, plan);
 }

@@ -39,19 +39,6 @@ impl HandedOver {
 }
 
 impl Handle {
-    /// Opens an agent's session and returns its assignment. Updates are sent through `sender`.
-    ///
-    /// # Errors
-    /// The agent's token has since been revoked, or the engine is stopping.
-    pub async fn connect(
-        &self,
-        arrival: Arrival,
-        sender: mpsc::Sender<ToAgent>,
-    ) -> Result<Snapshot, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.connect(arrival, sender).await }))
-            .await
-    }
-
     /// The complete assignment, for an agent that could not apply a delta.
     ///
     /// # Errors
@@ -193,4 +180,13 @@ impl Handle {
     pub fn answer(&self, nonce: u64, result: Result<CheckResult, Reason>) {
         self.pending_checks.complete(nonce, result);
     }
+}
+
+fleet_commands! {
+    /// Opens an agent's session and returns its assignment. Updates are sent through `sender`.
+    ///
+    /// # Errors
+    /// The agent's token has since been revoked, or the engine is stopping.
+    pub fn connect(arrival: Arrival, sender: mpsc::Sender<ToAgent>) -> Snapshot
+        = connect(arrival, sender);
 }

@@ -143,21 +143,6 @@ impl Handle {
         self.add_heartbeat(by, draft, token, false).await
     }
 
-    /// Saves a new heartbeat that may be paused from the start.
-    #[doc(hidden)]
-    pub async fn add_heartbeat(
-        &self,
-        by: Actor,
-        draft: HeartbeatDraft,
-        token: PingToken,
-        paused: bool,
-    ) -> Result<Arc<Heartbeat>, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.create_heartbeat(&by, draft, token, paused).await })
-        })
-        .await
-    }
-
     /// Replaces a heartbeat's settings with the draft that `edit` returns.
     ///
     /// # Errors
@@ -170,104 +155,6 @@ impl Handle {
         edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
     ) -> Result<Arc<Heartbeat>, CommandError> {
         self.change_heartbeat(by, reference, etag, edit, None, None)
-            .await
-    }
-
-    /// Like [`Self::update_heartbeat`], but can also set the paused state and the ping token in the
-    /// same commit.
-    #[doc(hidden)]
-    pub async fn change_heartbeat(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-        edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
-        paused: Option<bool>,
-        token: Option<PingToken>,
-    ) -> Result<Arc<Heartbeat>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move {
-                fleet
-                    .update_heartbeat(&by, &reference, etag, edit, paused, token)
-                    .await
-            })
-        })
-        .await
-    }
-
-    /// Pauses or resumes a heartbeat's alerts. Idempotent.
-    ///
-    /// # Errors
-    /// There is no such heartbeat.
-    pub async fn pause_heartbeat(
-        &self,
-        by: Actor,
-        reference: &str,
-        paused: bool,
-    ) -> Result<Arc<Heartbeat>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.pause_heartbeat(&by, &reference, paused).await })
-        })
-        .await
-    }
-
-    /// Removes a heartbeat and its pings, and resolves its open incident.
-    ///
-    /// # Errors
-    /// The heartbeat does not exist, or `etag` is set and stale.
-    pub async fn remove_heartbeat(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-    ) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_heartbeat(&by, &reference, etag).await })
-        })
-        .await
-    }
-
-    /// Replaces a heartbeat's ping token. The old one stays valid for `overlap`, by default a day.
-    ///
-    /// # Errors
-    /// The heartbeat does not exist, the overlap is too long, or it is nonzero while the previous
-    /// rotation's overlap has not ended.
-    pub async fn rotate_ping_token(
-        &self,
-        by: Actor,
-        reference: &str,
-        token: PingToken,
-        overlap: Option<Duration>,
-    ) -> Result<Arc<Heartbeat>, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.rotate(&by, &reference, token, overlap).await })
-        })
-        .await
-    }
-
-    /// Creates or replaces the project's key for slug ping URLs.
-    ///
-    /// # Errors
-    /// The engine is stopping.
-    pub async fn set_ping_key(&self, by: Actor, key: PingKeyRecord) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.set_ping_key(&by, key).await }))
-            .await
-    }
-
-    /// Sets the ping key unless the project has one, and returns the stored key.
-    ///
-    /// # Errors
-    /// The engine is stopping.
-    pub async fn first_ping_key(
-        &self,
-        by: Actor,
-        key: PingKeyRecord,
-    ) -> Result<PingKeyRecord, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.first_ping_key(&by, key).await }))
             .await
     }
 
@@ -329,4 +216,59 @@ impl Handle {
 
 fn unavailable(error: StoreError) -> CommandError {
     CommandError::Unavailable(error.to_string())
+}
+
+fleet_commands! {
+    /// Saves a new heartbeat that may be paused from the start.
+    #[doc(hidden)]
+    pub fn add_heartbeat(
+        by: Actor, draft: HeartbeatDraft, token: PingToken, paused: bool
+    ) -> Arc<Heartbeat> = create_heartbeat(&by, draft, token, paused);
+
+    /// Like [`Self::update_heartbeat`], but can also set the paused state and the ping token in the
+    /// same commit.
+    #[doc(hidden)]
+    pub fn change_heartbeat(
+        by: Actor, reference: &str, etag: Option<u64>,
+        edit: impl FnOnce(&HeartbeatSpec) -> Result<HeartbeatDraft, Problems> + Send + 'static,
+        paused: Option<bool>,
+        token: Option<PingToken>
+    ) -> Arc<Heartbeat>
+        = update_heartbeat(&by, &reference, etag, edit, paused, token), cloning reference;
+
+    /// Pauses or resumes a heartbeat's alerts. Idempotent.
+    ///
+    /// # Errors
+    /// There is no such heartbeat.
+    pub fn pause_heartbeat(by: Actor, reference: &str, paused: bool) -> Arc<Heartbeat>
+        = pause_heartbeat(&by, &reference, paused), cloning reference;
+
+    /// Removes a heartbeat and its pings, and resolves its open incident.
+    ///
+    /// # Errors
+    /// The heartbeat does not exist, or `etag` is set and stale.
+    pub fn remove_heartbeat(by: Actor, reference: &str, etag: Option<u64>) -> ()
+        = remove_heartbeat(&by, &reference, etag), cloning reference;
+
+    /// Replaces a heartbeat's ping token. The old one stays valid for `overlap`, by default a day.
+    ///
+    /// # Errors
+    /// The heartbeat does not exist, the overlap is too long, or it is nonzero while the previous
+    /// rotation's overlap has not ended.
+    pub fn rotate_ping_token(
+        by: Actor, reference: &str, token: PingToken, overlap: Option<Duration>
+    ) -> Arc<Heartbeat> = rotate(&by, &reference, token, overlap), cloning reference;
+
+    /// Creates or replaces the project's key for slug ping URLs.
+    ///
+    /// # Errors
+    /// The engine is stopping.
+    pub fn set_ping_key(by: Actor, key: PingKeyRecord) -> () = set_ping_key(&by, key);
+
+    /// Sets the ping key unless the project has one, and returns the stored key.
+    ///
+    /// # Errors
+    /// The engine is stopping.
+    pub fn first_ping_key(by: Actor, key: PingKeyRecord) -> PingKeyRecord
+        = first_ping_key(&by, key);
 }

@@ -52,37 +52,6 @@ impl Handle {
         (self.context.projects.owner(&Key::Secret(digest)), digest)
     }
 
-    /// Creates an empty project.
-    ///
-    /// # Errors
-    /// The name is taken.
-    pub async fn create_project(
-        &self,
-        by: Actor,
-        project: Project,
-    ) -> Result<Arc<Project>, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.create_project(&by, project).await }))
-            .await
-    }
-
-    /// Changes the settings of this handle's project.
-    #[doc(hidden)]
-    pub async fn update_project(
-        &self,
-        by: Actor,
-        edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static,
-    ) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.update_project(&by, edit).await }))
-            .await
-    }
-
-    /// Removes this handle's project. Without `force`, it must be empty.
-    #[doc(hidden)]
-    pub async fn remove_project(&self, by: Actor, force: bool) -> Result<(), CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.remove_project(&by, force).await }))
-            .await
-    }
-
     /// The settings of all projects, sorted by name.
     #[doc(hidden)]
     pub fn all_projects(&self) -> Vec<Arc<Project>> {
@@ -109,4 +78,24 @@ impl Handle {
             ..self.clone()
         }
     }
+}
+
+fleet_commands! {
+    /// Creates an empty project.
+    ///
+    /// # Errors
+    /// The name is taken.
+    pub fn create_project(by: Actor, project: Project) -> Arc<Project>
+        = create_project(&by, project);
+
+    /// Changes the settings of this handle's project.
+    #[doc(hidden)]
+    pub fn update_project(
+        by: Actor,
+        edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static
+    ) -> () = update_project(&by, edit);
+
+    /// Removes this handle's project. Without `force`, it must be empty.
+    #[doc(hidden)]
+    pub fn remove_project(by: Actor, force: bool) -> () = remove_project(&by, force);
 }

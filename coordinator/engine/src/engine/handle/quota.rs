@@ -33,16 +33,6 @@ impl Handle {
         }
     }
 
-    /// Counts emails that are about to be sent, one per recipient. Returns the time at which they
-    /// were counted.
-    ///
-    /// # Errors
-    /// They would exceed the project's daily limit.
-    pub async fn reserve_emails(&self, emails: u32) -> Result<Time, CommandError> {
-        self.fleet(move |fleet| Box::pin(async move { fleet.reserve_emails(emails).await }))
-            .await
-    }
-
     /// Returns emails that were reserved but not sent to the quota.
     pub(crate) async fn refund_emails(&self, emails: u32, reserved_at: Time) {
         let refund = self.fleet(move |fleet| {
@@ -65,4 +55,13 @@ impl Handle {
         }
         problems
     }
+}
+
+fleet_commands! {
+    /// Counts emails that are about to be sent, one per recipient. Returns the time at which they
+    /// were counted.
+    ///
+    /// # Errors
+    /// They would exceed the project's daily limit.
+    pub fn reserve_emails(emails: u32) -> Time = reserve_emails(emails);
 }

@@ -65,72 +65,35 @@ impl Handle {
         let found = self.directory.read().status_page(reference).cloned();
         found.ok_or_else(|| not_found(Object::StatusPage, reference))
     }
+}
 
+fleet_commands! {
     /// Creates a status page, or replaces the one whose ID and optional etag are in `replaces`.
     ///
     /// # Errors
     /// The draft is invalid, its slug or custom domain is taken, or the etag is stale.
-    pub async fn save_status_page(
-        &self,
-        by: Actor,
-        draft: StatusPageDraft,
-        replaces: Option<(StatusPageId, Option<u64>)>,
-    ) -> Result<StatusPage, CommandError> {
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.save_status_page(&by, draft, replaces).await })
-        })
-        .await
-    }
+    pub fn save_status_page(
+        by: Actor, draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>
+    ) -> StatusPage = save_status_page(&by, draft, replaces);
 
     /// Removes a status page with its posts.
     ///
     /// # Errors
     /// The page does not exist, or `etag` is set and stale.
-    pub async fn remove_status_page(
-        &self,
-        by: Actor,
-        reference: &str,
-        etag: Option<u64>,
-    ) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_status_page(&by, &reference, etag).await })
-        })
-        .await
-    }
+    pub fn remove_status_page(by: Actor, reference: &str, etag: Option<u64>) -> ()
+        = remove_status_page(&by, &reference, etag), cloning reference;
 
     /// Publishes a post on a status page.
     ///
     /// # Errors
     /// The page does not exist, or the text is invalid.
-    pub async fn post(
-        &self,
-        by: Actor,
-        reference: &str,
-        status: PostStatus,
-        text: String,
-    ) -> Result<Post, CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.post(&by, &reference, status, &text).await })
-        })
-        .await
-    }
+    pub fn post(by: Actor, reference: &str, status: PostStatus, text: String) -> Post
+        = post(&by, &reference, status, &text), cloning reference;
 
     /// Deletes a post.
     ///
     /// # Errors
     /// There is no such page or post.
-    pub async fn remove_post(
-        &self,
-        by: Actor,
-        reference: &str,
-        number: u64,
-    ) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_post(&by, &reference, number).await })
-        })
-        .await
-    }
+    pub fn remove_post(by: Actor, reference: &str, number: u64) -> ()
+        = remove_post(&by, &reference, number), cloning reference;
 }

@@ -60,23 +60,6 @@ impl Handle {
             .await
     }
 
-    /// Removes an address on behalf of an editor.
-    ///
-    /// # Errors
-    /// The page does not exist, or the address is not subscribed to it.
-    pub async fn remove_subscriber(
-        &self,
-        by: Actor,
-        reference: &str,
-        email: Email,
-    ) -> Result<(), CommandError> {
-        let reference = reference.to_owned();
-        self.fleet(move |fleet| {
-            Box::pin(async move { fleet.remove_subscriber(&by, &reference, &email).await })
-        })
-        .await
-    }
-
     async fn update_subscribers(
         &self,
         page: StatusPageId,
@@ -87,4 +70,13 @@ impl Handle {
         })
         .await
     }
+}
+
+fleet_commands! {
+    /// Removes an address on behalf of an editor.
+    ///
+    /// # Errors
+    /// The page does not exist, or the address is not subscribed to it.
+    pub fn remove_subscriber(by: Actor, reference: &str, email: Email) -> ()
+        = remove_subscriber(&by, &reference, &email), cloning reference;
 }
