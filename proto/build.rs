@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
+use heck::ToSnakeCase;
 use prost::Message;
 use protox::prost_reflect::prost_types::{FileDescriptorProto, FileDescriptorSet};
 
@@ -31,6 +32,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     fs::write(out.join("descriptors.binpb"), public.encode_to_vec())?;
     fs::write(out.join("comments.txt"), comments)?;
     fs::write(out.join("requests.rs"), request_impls(&public))?;
+    fs::write(out.join("rpcs.rs"), rpc_table(&public))?;
 
     tonic_prost_build::configure()
         .bytes(".")
@@ -60,6 +62,40 @@ fn request_impls(public: &FileDescriptorSet) -> String {
             format!("impl Request for v1::{name} {{ fn project(&self) -> &str {{ {project} }} }}\n")
         });
     impls.collect()
+}
+
+/// Defines `with_rpcs!`, which passes the services of the public API to another macro, each as
+/// `Service { unary method(Request) -> Response = "PATH"; }`.
+fn rpc_table(public: &FileDescriptorSet) -> String {
+    let mut table = String::new();
+    let files = public
+        .file
+        .iter()
+        .filter(|file| file.package() == "vigilmon.v1");
+    for service in files
+        .flat_map(|file| &file.service)
+        .filter(|it| it.name() != "AgentService")
+    {
+        table += &format!("{} {{\n", service.name());
+        for rpc in &service.method {
+            let call = if rpc.server_streaming() {
+                "streaming"
+            } else {
+                "unary"
+            };
+            let name = rpc.name().to_snake_case();
+            let [input, output] = [rpc.input_type(), rpc.output_type()].map(|it| {
+                it.replace(".vigilmon.v1.", "v1::")
+                    .replace(".google.protobuf.Empty", "()")
+            });
+            let path = format!("/vigilmon.v1.{}/{}", service.name(), rpc.name());
+            table += &format!("{call} r#{name}({input}) -> {output} = {path:?};\n");
+        }
+        table += "}\n";
+    }
+    format!(
+        "#[doc(hidden)] #[macro_export] macro_rules! with_rpcs {{ ($m:ident) => {{ $m! {{ {table} }} }} }}"
+    )
 }
 
 /// One line per documented element of our files: its full name and the paragraphs of its comment,

@@ -8,6 +8,8 @@ use std::sync::LazyLock;
 
 use prost_reflect::DescriptorPool;
 
+#[doc(hidden)]
+pub mod codec;
 pub mod convert;
 pub mod json;
 pub mod keys;
@@ -48,6 +50,7 @@ pub trait Request: prost::Message + Default {
 }
 
 include!(concat!(env!("OUT_DIR"), "/requests.rs"));
+include!(concat!(env!("OUT_DIR"), "/rpcs.rs"));
 
 /// The encoded `FileDescriptorSet` of the public packages, for reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] =

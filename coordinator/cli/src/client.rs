@@ -9,33 +9,14 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Request, Status};
 use url::{Host, Url};
 use vigilmon_common::join_token::{AGENT_PREFIX, JoinToken};
-use vigilmon_proto::limits::RESPONSE_MAX;
 use vigilmon_proto::v1;
-use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
-use vigilmon_proto::v1::audit_service_client::AuditServiceClient;
-use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
-use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
-use vigilmon_proto::v1::demo_service_client::DemoServiceClient;
-use vigilmon_proto::v1::event_service_client::EventServiceClient;
-use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
-use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
-use vigilmon_proto::v1::incident_service_client::IncidentServiceClient;
-use vigilmon_proto::v1::member_service_client::MemberServiceClient;
-use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
-use vigilmon_proto::v1::project_service_client::ProjectServiceClient;
-use vigilmon_proto::v1::result_service_client::ResultServiceClient;
-use vigilmon_proto::v1::route_service_client::RouteServiceClient;
-use vigilmon_proto::v1::sign_in_service_client::SignInServiceClient;
-use vigilmon_proto::v1::silence_service_client::SilenceServiceClient;
-use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
-use vigilmon_proto::v1::token_service_client::TokenServiceClient;
-use vigilmon_proto::v1::user_service_client::UserServiceClient;
 use vigilmon_runtime::tls::{NAME_REMEDY, PLAIN_REMEDY, is_plain, refused_name};
 
 use crate::context::Context;
 use crate::failure::{Failure, exit};
 
 mod provider;
+mod rpc;
 
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
 /// The HTTP/2 keepalive interval.
@@ -73,9 +54,8 @@ macro_rules! services {
     ($($name:ident: $client:ident,)*) => {
         impl Client {
             $(
-                pub(crate) fn $name(&self) -> $client<Authorised> {
-                    $client::with_interceptor(self.channel.clone(), self.bearer.clone())
-                        .max_decoding_message_size(RESPONSE_MAX)
+                pub(crate) fn $name(&self) -> rpc::$client {
+                    rpc::$client(InterceptedService::new(self.channel.clone(), self.bearer.clone()))
                 }
             )*
         }
@@ -83,25 +63,25 @@ macro_rules! services {
 }
 
 services! {
-    monitors: MonitorServiceClient,
-    heartbeats: HeartbeatServiceClient,
-    results: ResultServiceClient,
-    incidents: IncidentServiceClient,
-    channels: ChannelServiceClient,
-    configuration: ConfigServiceClient,
-    routes: RouteServiceClient,
-    silences: SilenceServiceClient,
-    status_pages: StatusPageServiceClient,
-    projects: ProjectServiceClient,
-    fleet: FleetServiceClient,
-    tokens: TokenServiceClient,
-    members: MemberServiceClient,
-    users: UserServiceClient,
-    audit: AuditServiceClient,
-    events: EventServiceClient,
-    sign_in: SignInServiceClient,
-    admin: AdminServiceClient,
-    demo: DemoServiceClient,
+    monitors: MonitorService,
+    heartbeats: HeartbeatService,
+    results: ResultService,
+    incidents: IncidentService,
+    channels: ChannelService,
+    configuration: ConfigService,
+    routes: RouteService,
+    silences: SilenceService,
+    status_pages: StatusPageService,
+    projects: ProjectService,
+    fleet: FleetService,
+    tokens: TokenService,
+    members: MemberService,
+    users: UserService,
+    audit: AuditService,
+    events: EventService,
+    sign_in: SignInService,
+    admin: AdminService,
+    demo: DemoService,
 }
 
 fn reject_agent_token(token: &str) -> Result<(), Failure> {

@@ -3,13 +3,13 @@
 //! Messages pass through as bytes. A unary response is a stream of one message on the wire, so one
 //! code path serves both kinds of RPC.
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::Grpc;
 use tonic::{Response, Status};
 use vigilmon_api::api::{Method, Reply, Viewer};
+use vigilmon_proto::codec::BytesCodec;
 use vigilmon_proto::limits::RESPONSE_MAX;
 
 use super::error::status;
@@ -53,42 +53,5 @@ fn response(reply: Reply) -> Response<BoxStream<'static, Result<Bytes, Status>>>
             }
             response
         }
-    }
-}
-
-/// Leaves messages encoded.
-pub(super) struct BytesCodec;
-
-impl Codec for BytesCodec {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
-}
-
-impl Encoder for BytesCodec {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.put_slice(&message);
-        Ok(())
-    }
-}
-
-impl Decoder for BytesCodec {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use tokio_stream::StreamExt;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -35,7 +36,7 @@ pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> R
     let mut chunks = response.into_inner();
     if args.file == Path::new(STDOUT) {
         let mut out = io::stdout().lock();
-        while let Some(chunk) = chunks.message().await? {
+        while let Some(chunk) = chunks.try_next().await? {
             out.write_all(&chunk.data).map_err(|e| cannot(STDOUT, &e))?;
         }
         out.flush().map_err(|e| cannot(STDOUT, &e))?;
@@ -45,7 +46,7 @@ pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> R
     let shown = args.file.display().to_string();
     let mut file = WholeFile::create(&args.file, MODE).map_err(|e| cannot(&shown, &e))?;
     let mut bytes = 0_u64;
-    while let Some(chunk) = chunks.message().await? {
+    while let Some(chunk) = chunks.try_next().await? {
         bytes += chunk.data.len() as u64;
         file.write_all(&chunk.data)
             .map_err(|e| cannot(&shown, &e))?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
+use tokio_stream::StreamExt;
 use tonic::{Code, Status};
 use vigilmon_proto::v1;
 
@@ -75,7 +76,7 @@ async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<
         start.clone_into(cursor);
     }
     let mut events = response.into_inner();
-    while let Some(event) = events.message().await? {
+    while let Some(event) = events.try_next().await? {
         if print(&event, format).is_err() {
             return Ok(());
         }

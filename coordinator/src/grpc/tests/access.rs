@@ -12,7 +12,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_store::Role;
 
 use super::scene::Fixture;
-use crate::grpc::methods::BytesCodec;
+use vigilmon_proto::codec::BytesCodec;
 
 #[tokio::test]
 async fn a_token_cannot_have_the_name_of_a_built_in_actor() {
