@@ -5,6 +5,7 @@
 )]
 
 use std::future::Future;
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -76,6 +77,15 @@ impl Supervisor {
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,
     {
+        self.spawn_boxed(name, policy, Box::pin(task));
+    }
+
+    fn spawn_boxed(
+        &self,
+        name: &'static str,
+        policy: Policy,
+        task: Pin<Box<dyn Future<Output = anyhow::Result<()>> + Send>>,
+    ) {
         let supervisor = self.clone();
         self.tasks.spawn(async move {
             let error = match tokio::spawn(task).await {

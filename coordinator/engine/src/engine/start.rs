@@ -6,6 +6,7 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
@@ -82,7 +83,19 @@ pub async fn start_with(
 }
 
 /// Like [`start_with`], for a caller that has already loaded the state.
-pub async fn start_from(
+///
+/// The future is boxed, so that the owner tasks are compiled in this crate and not in the caller's.
+pub fn start_from(
+    state: State,
+    options: Options,
+    constants: Constants,
+    retention: Retention,
+    tasks: &Supervisor,
+) -> BoxFuture<'_, anyhow::Result<Handle>> {
+    Box::pin(start_tasks(state, options, constants, retention, tasks))
+}
+
+async fn start_tasks(
     mut state: State,
     options: Options,
     constants: Constants,
