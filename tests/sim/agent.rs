@@ -17,11 +17,11 @@ use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 
-use crate::dice::Dice;
 use crate::faults::{FOR_EVER, Kind, Link};
 use crate::link::{self, Receiver, Sender};
 use crate::mutants::Defect;
 use crate::oracle::{Check, Load, Saw};
+use crate::rng::Dice;
 use crate::session::{self, Upstream};
 use crate::simulation::Sim;
 use crate::world::{BEGIN, millis, secs};

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
-use crate::dice::Dice;
+use crate::rng::Dice;
 use crate::world::{RECEIVERS, REPLACEMENTS_MAX, World, secs};
 
 pub(crate) const FOR_EVER: Duration = secs(1_000_000);

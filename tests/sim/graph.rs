@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::dice::Dice;
+use crate::rng::Dice;
 
 /// Only this many nodes have dependents, which keeps every chain within the product's limit.
 const ANCESTORS_MAX: usize = 6;

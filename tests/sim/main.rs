@@ -3,19 +3,19 @@
 
 mod agent;
 mod coordinator;
-mod dice;
+mod fault_phase;
 mod faults;
 mod graph;
-mod healing;
 mod link;
 mod maintenance;
 mod mutants;
 mod oracle;
 mod outbox;
+mod recovery;
+mod rng;
 mod session;
 mod simulation;
 mod store;
-mod trouble;
 mod world;
 
 use std::cell::Cell;

@@ -2,10 +2,10 @@
 
 use vigilmon_common::silence::SilenceDraft;
 
+use crate::fault_phase::operator;
 use crate::faults::{Fault, Kind};
 use crate::oracle::audit_uptime;
 use crate::simulation::Sim;
-use crate::trouble::operator;
 use crate::world::RECEIVERS;
 
 /// Creates the window of a fault, and removes it when the fault ends. Returns `None` if a command fails.

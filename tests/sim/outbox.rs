@@ -16,9 +16,9 @@ use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_store::{Change, StateStore};
 
 use crate::coordinator::{Coordinator, channel, receiver};
-use crate::dice::Dice;
 use crate::faults::{Kind, Receiver};
 use crate::mutants::Defect;
+use crate::rng::Dice;
 use crate::simulation::Sim;
 use crate::world::{MAIL, millis, secs};
 

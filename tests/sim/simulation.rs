@@ -18,7 +18,7 @@ use crate::faults::{Fault, Kind};
 use crate::mutants::{Defect, Mutant};
 use crate::oracle::Record;
 use crate::world::{BEGIN, World};
-use crate::{healing, trouble};
+use crate::{fault_phase, recovery};
 
 pub(crate) struct Sim {
     pub(crate) world: World,
@@ -85,7 +85,7 @@ pub(crate) fn run(world: &World, mutant: Option<Mutant>, prints: bool) -> Report
             tokio::select! {
                 biased;
                 () = sim.violated.notified() => {}
-                () = async { healing::run(&sim, &trouble::run(&sim).await).await } => {}
+                () = async { recovery::run(&sim, &fault_phase::run(&sim).await).await } => {}
             }
             // Break the reference cycle between the coordinator and the simulation.
             sim.coordinator.lock().unwrap().take();

@@ -12,9 +12,9 @@ use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorS
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
-use crate::dice::Dice;
 use crate::faults::{self, Fault};
 use crate::graph::Graph;
+use crate::rng::Dice;
 
 /// The correct wall clock time at the start.
 pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);

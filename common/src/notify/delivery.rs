@@ -39,31 +39,33 @@ use vigilmon_model::time::Time;
 use crate::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
 use crate::warning;
 
-mod answer;
-mod apart;
+mod context;
 mod copies;
 mod digests;
 mod effects;
 #[doc(hidden)]
 pub mod limit_notice;
+mod outcome;
 mod pace;
+mod per_recipient;
 mod queue;
 mod rate_limit;
 mod rejections;
 mod settled;
 #[doc(hidden)]
 pub mod smtp;
-mod step;
 mod waiting;
 
-pub use answer::{Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff};
+use context::Context;
 pub use effects::{Change, Effects, Input, Report};
+pub use outcome::{
+    Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff,
+};
 use queue::{Destination, Queues};
 pub use queue::{FAILING_AFTER, Limits};
 pub use rate_limit::RateLimit;
 use rate_limit::Throttle;
 use settled::Settled;
-use step::Context;
 pub use vigilmon_model::time::retry_after;
 use waiting::Waiting;
 

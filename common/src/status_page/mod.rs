@@ -13,19 +13,19 @@ use url::Url;
 use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
 use vigilmon_model::time::Time;
 
+mod appearance;
 mod draft;
 mod image;
 mod links;
-mod look;
 pub mod mailing;
 mod password;
 mod post;
 mod status;
 pub mod subscriber;
 
+pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
-pub use look::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};

@@ -10,6 +10,7 @@ use vigilmon_runtime::{environment, terminal};
 use crate::failure::exit;
 
 mod aliases;
+mod atomic_file;
 mod client;
 mod commands;
 mod configuration;
@@ -26,7 +27,6 @@ mod pages;
 mod pem;
 #[cfg(test)]
 mod reference;
-mod whole_file;
 
 /// An open, self-hosted, distributed uptime monitor
 #[derive(Debug, Parser)]

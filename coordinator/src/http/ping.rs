@@ -37,10 +37,10 @@ use vigilmon_store::secret::SecretKey;
 
 mod body;
 mod buffered;
-mod call;
+mod ping_path;
 
 pub(crate) use buffered::{BufferedPing, PingBodySize};
-use call::{HeartbeatRef, PingPath, Suffix, has_create_flag};
+use ping_path::{HeartbeatRef, PingPath, Suffix, has_create_flag};
 
 /// The timeout for storing a ping or creating its heartbeat. The client then receives a 503.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);

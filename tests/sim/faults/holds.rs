@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Fault, Kind, Moment};
-use crate::dice::Dice;
+use crate::rng::Dice;
 use crate::world::{RECEIVERS, World, secs};
 
 struct Planner<'a> {

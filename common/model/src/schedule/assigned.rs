@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::assignment::{Assignment, CheckSpec};
 use super::concurrency::{Class, Destination, Permit};
-use super::exchange::{DueRun, Now};
+use super::events::{DueRun, Now};
 use super::first::{self, PendingCheck};
 use super::grid::Grid;
 use super::scheduler::Scheduler;

@@ -17,13 +17,13 @@
 //! - Timers are monotonic. A wall clock step changes the timestamps of slots, not the number of
 //!   checks. A run's slot is never in the future.
 
-mod asks;
 mod assigned;
 mod assignment;
 mod concurrency;
-mod exchange;
+mod events;
 mod first;
 mod grid;
+mod on_demand;
 mod overload;
 mod placement;
 mod scheduler;
@@ -31,7 +31,7 @@ mod timers;
 
 pub use assignment::{Assignment, CheckSpec};
 pub use concurrency::Limits;
-pub use exchange::{Ask, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket};
+pub use events::{Ask, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket};
 pub use grid::Grid;
 pub use placement::Placement;
 pub use scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};

@@ -3,11 +3,11 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use super::asks::RequestState;
 use super::assigned::{AssignedMonitors, Entry};
 use super::concurrency::{ConcurrencyLimits, Limits, Permit};
-use super::exchange::{Completion, Effect, Input, Load, Now, Ticket};
+use super::events::{Completion, Effect, Input, Load, Now, Ticket};
 use super::first::FirstChecks;
+use super::on_demand::RequestState;
 use super::overload::{DELAY_MIN, Overload};
 use super::timers::{RunRef, TimerQueue};
 use crate::id::MonitorId;

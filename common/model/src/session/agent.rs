@@ -26,12 +26,12 @@ use crate::session::messages::{Ack, AgentMessage, Batch, CoordinatorMessage, Gap
 use crate::time::Time;
 
 mod acked;
-mod asked;
+mod assignment_state;
 mod checkpoints;
 mod compact_outcome;
 mod control;
-mod held;
 mod link;
+mod on_demand;
 mod reconnect;
 mod result_queue;
 mod results;
@@ -39,15 +39,15 @@ mod retained;
 mod saved;
 mod summaries;
 
-pub use asked::{RunNow, WAITING_MAX, WAITS_FOR, What};
+pub use assignment_state::{Change, MONITORS_MAX, Upsert};
 pub use checkpoints::{Checkpoint, Checkpoints, RESULTS_INTERVAL, RETRY_INTERVAL};
-pub use held::{Change, MONITORS_MAX, Upsert};
+pub use on_demand::{RunNow, WAITING_MAX, WAITS_FOR, What};
 pub use retained::{KEEP_ACKED, Limits};
 pub use saved::{Saved, SavedAssignment};
 
-use asked::DeferredRequests;
-use held::AssignmentState;
+use assignment_state::AssignmentState;
 use link::Link;
+use on_demand::DeferredRequests;
 use reconnect::Reconnect;
 use retained::Retained;
 use saved::Contact;

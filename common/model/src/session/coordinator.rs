@@ -32,11 +32,11 @@ use crate::session::messages::{
 use crate::time::Time;
 use crate::vote::SummaryEntry;
 
-mod judge;
 mod sync;
+mod validation;
 
-pub use judge::{Judge, KEPT_FOR};
 pub use sync::SNAPSHOT_PART;
+pub use validation::{Judge, KEPT_FOR};
 
 use sync::Transfer;
 

@@ -6,8 +6,8 @@
 use jiff::tz::TimeZone;
 use vigilmon_model::duration;
 
-use super::pasted::Spelling;
-use super::reading;
+use super::diagnosis::Spelling;
+use super::parser;
 
 /// The shorthands that systemd defines.
 const SYSTEMD_SHORTHANDS: [(&str, &str); 9] = [
@@ -97,7 +97,7 @@ pub(super) fn rate(text: &str) -> Option<Spelling> {
 
 /// A suggestion for `fields`, if they form a valid cron expression.
 fn cron_suggestion(fields: &[&str], tz: Option<String>) -> Option<Spelling> {
-    let (cron, _) = reading::read_parts(fields).ok()?;
+    let (cron, _) = parser::read_parts(fields).ok()?;
     Some(Spelling {
         cron: Some(cron),
         tz,

@@ -31,12 +31,12 @@ use vigilmon_model::time::Time;
 use super::{CRON_GRACE_DEFAULT, EARLY_MAX};
 
 mod calendars;
+mod diagnosis;
 mod fields;
-mod pasted;
-mod reading;
+mod parser;
 
+pub use diagnosis::Spelling;
 use fields::Fields;
-pub use pasted::Spelling;
 
 /// The time zone of a cron expression where the user says nothing.
 pub const TIME_ZONE_DEFAULT: &str = "UTC";
@@ -123,8 +123,8 @@ impl Cron {
         let unknown = |_| InvalidSchedule::TimeZone(time_zone.chars().take(100).collect());
         let zone = TimeZone::get(time_zone).map_err(unknown)?;
         let (expression, fields) =
-            reading::read(expression).map_err(|explained| InvalidSchedule::Expression {
-                given: reading::cut(expression, GIVEN_MAX),
+            parser::read(expression).map_err(|explained| InvalidSchedule::Expression {
+                given: parser::cut(expression, GIVEN_MAX),
                 cause: explained.cause,
                 spelling: explained.spelling.map(Box::new),
             })?;

@@ -9,6 +9,7 @@ use vigilmon_model::outcome::ReasonCode;
 use super::*;
 use crate::incident::{ActionKind, Incident, Refusal, Resolution, TransitionKind};
 
+mod actions;
 mod availability;
 mod basics;
 mod clocks;
@@ -16,7 +17,6 @@ mod cron;
 mod current;
 mod daylight;
 mod deadlines;
-mod deeds;
 mod downtime;
 mod group;
 mod parts;

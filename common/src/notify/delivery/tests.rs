@@ -9,7 +9,7 @@ use crate::notify::testkit::{START, channel_id};
 
 mod random;
 mod rate_limits;
-mod receivers;
+mod recipients;
 mod rejections;
 mod steps;
 mod storms;

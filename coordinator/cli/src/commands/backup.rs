@@ -9,10 +9,10 @@ use tokio_stream::StreamExt;
 use vigilmon_proto::v1;
 
 use super::done;
+use crate::atomic_file::WholeFile;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
-use crate::whole_file::WholeFile;
 
 /// The file name that selects standard output.
 const STDOUT: &str = "-";

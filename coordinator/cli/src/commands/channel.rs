@@ -9,7 +9,7 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::v1;
 
 use super::done;
-use super::unheard::done_with_warning;
+use super::unrouted::done_with_warning;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{EmptyText, Flags};
@@ -19,7 +19,7 @@ use crate::pages;
 
 mod deliveries;
 mod edit;
-mod reach;
+mod usage;
 
 /// What is done with channels.
 #[derive(Debug, Subcommand)]
@@ -109,7 +109,7 @@ pub(crate) async fn run(
             match format {
                 Format::Json | Format::Yaml => output::data(format, &to_json(&channel)),
                 Format::Table => {
-                    let usage = reach::of(&channel, client).await?;
+                    let usage = usage::of(&channel, client).await?;
                     let usage = output::with_selected_project(&usage);
                     output::lines(&lines(&channel, &usage));
                 }
@@ -212,7 +212,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         Some(v1::channel::Kind::Webhook(hook)) if !args.flags.has("secret") => hook.secret.clone(),
         _ => String::new(),
     };
-    let usage = reach::of(&created, client).await?;
+    let usage = usage::of(&created, client).await?;
     print_saved("added", &created, &generated_secret, format);
     output::note(&usage);
     args.flags.warn_of_empty_values();

@@ -11,7 +11,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
-use super::unheard;
+use super::unrouted;
 use crate::client::Client;
 use crate::configuration::{self, Problems, Read};
 use crate::context::ContextFlags;
@@ -420,7 +420,7 @@ impl<'a> Told<'a> {
             "removed": self.count(v1::ConfigAction::Delete),
             "unchanged": self.unchanged,
             "secrets": Value::Object(secrets.collect()),
-            "unheard": unheard::to_json(self.unheard),
+            "unheard": unrouted::to_json(self.unheard),
         })
     }
 
@@ -428,7 +428,7 @@ impl<'a> Told<'a> {
     fn warn(&self) {
         let is = if self.applied { "is" } else { "would be" };
         print_notes(self.notes);
-        unheard::warn(is, self.unheard);
+        unrouted::warn(is, self.unheard);
         let mut advised: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for step in self.steps.iter().filter(|step| !step.advice.is_empty()) {
             advised.entry(&step.advice).or_default().push(&step.name);

@@ -12,7 +12,7 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
 use super::dependencies::warn_of_release;
 use super::selection::Selection;
-use super::unheard::done_with_warning;
+use super::unrouted::done_with_warning;
 use super::{done, other_kind, shell_word};
 use crate::client::Client;
 use crate::failure::{Failure, exit};

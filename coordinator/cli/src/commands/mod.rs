@@ -32,7 +32,7 @@ mod sign_in;
 mod silence;
 mod status_page;
 mod token;
-mod unheard;
+mod unrouted;
 mod up;
 mod uptime;
 mod user;

@@ -13,7 +13,7 @@ use vigilmon_proto::v1;
 use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::silence::Silences;
-use super::unheard::done_with_warning;
+use super::unrouted::done_with_warning;
 use super::{done, other_kind};
 use crate::client::Client;
 use crate::failure::{Failure, exit};

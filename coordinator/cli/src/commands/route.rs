@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::keys::MATCH;
 use vigilmon_proto::v1;
 
-use super::unheard::done_with_warning;
+use super::unrouted::done_with_warning;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, non_empty};

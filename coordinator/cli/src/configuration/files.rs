@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use vigilmon_common::text;
 use vigilmon_proto::keys::LISTS;
 
+use crate::atomic_file::WholeFile;
 use crate::failure::{Failure, exit};
-use crate::whole_file::WholeFile;
 
 /// The limit on the total size of all files.
 pub(crate) const BYTES_MAX: u64 = 10 * 1024 * 1024;

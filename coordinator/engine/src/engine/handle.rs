@@ -41,14 +41,14 @@ macro_rules! fleet_commands {
 
 mod accounts;
 mod administration;
-mod answers;
+mod agent_sessions;
 mod configuration;
-mod door;
 mod heartbeats;
+mod incident_history;
 mod mailings;
 mod members;
 mod observe;
-mod past;
+mod on_demand;
 mod projects;
 mod provision;
 mod quota;
@@ -58,11 +58,11 @@ mod status_pages;
 mod subscribers;
 mod uptime;
 
-pub(crate) use answers::PendingChecks;
-pub use answers::{CheckRow, CheckTarget};
-pub use door::HandedOver;
+pub use agent_sessions::HandedOver;
+pub use incident_history::IncidentPlace;
 pub use observe::ProjectSummary;
-pub use past::IncidentPlace;
+pub(crate) use on_demand::PendingChecks;
+pub use on_demand::{CheckRow, CheckTarget};
 pub use recent_history::MonitorHistory;
 pub use simulation::SimulationPermit;
 pub use uptime::{UptimeLately, Watched};

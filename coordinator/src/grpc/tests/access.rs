@@ -11,7 +11,7 @@ use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_store::Role;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use vigilmon_proto::codec::BytesCodec;
 
 #[tokio::test]

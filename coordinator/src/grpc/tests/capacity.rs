@@ -10,7 +10,7 @@ use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, Fixture};
+use super::fixture::{FakeAgent, Fixture};
 use super::{api, create};
 
 const WARNING: &str = "region a exceeds the limit of 100000 monitors per agent";

@@ -8,7 +8,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
-use super::scene::{self, Fixture};
+use super::fixture::{self, Fixture};
 
 #[tokio::test]
 async fn a_channel_never_shows_its_secrets_again() {
@@ -326,7 +326,7 @@ async fn a_url_of_another_service_is_rejected_unless_already_stored() {
 
     let kind = ChannelKind::Webhook {
         shown: "https://hooks.slack.com/…".to_owned(),
-        url: Sealed(scene::key().seal(url.as_bytes())),
+        url: Sealed(fixture::key().seal(url.as_bytes())),
         secret: Sealed(Vec::new()),
         template: None,
         headers: [].into(),

@@ -8,7 +8,7 @@ use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 use vigilmon_store::Role;
 
 use super::api;
-use super::scene::{Bearer, Fixture};
+use super::fixture::{Bearer, Fixture};
 
 mod heartbeats;
 

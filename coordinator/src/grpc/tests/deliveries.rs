@@ -10,7 +10,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_store::{DeliveryRecord, DeliveryResult, HistoryRecord, KeptMessage, PendingId, Role};
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 
 #[tokio::test]
 async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {

@@ -12,7 +12,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use crate::fast_clock::FastClock;
 
 #[tokio::test]

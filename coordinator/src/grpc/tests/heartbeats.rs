@@ -13,8 +13,8 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_store::Role;
 
+use super::fixture::Fixture;
 use super::get as get_monitor;
-use super::scene::Fixture;
 
 const HOUR: Duration = Duration::from_secs(3600);
 

@@ -14,7 +14,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use vigilmon_store::HistoryRecord;
 
-use super::scene::{FakeAgent, Fixture, PATIENCE, down};
+use super::fixture::{FakeAgent, Fixture, PATIENCE, down};
 use super::{api, create};
 
 /// A monitor whose only region sees it down, and its open incident.

@@ -3,7 +3,7 @@
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 
 /// The connected, lost and revoked agents of the region `eu`.
 async fn agents(scene: &Fixture) -> [i64; 3] {

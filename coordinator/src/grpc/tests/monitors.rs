@@ -11,7 +11,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_store::Role;
 
-use super::scene::{FakeAgent, Fixture, down};
+use super::fixture::{FakeAgent, Fixture, down};
 use super::{api, create, get};
 
 #[tokio::test]

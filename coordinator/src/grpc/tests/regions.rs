@@ -7,7 +7,7 @@ use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{api, create};
 
 fn spec(regions: &[&str]) -> v1::MonitorSpec {

@@ -9,7 +9,7 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::status_page_service_client::StatusPageServiceClient;
 use vigilmon_store::Role;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{api, create};
 
 /// A page that shows these.

@@ -10,7 +10,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::scene::{FakeAgent, Fixture, PATIENCE};
+use super::fixture::{FakeAgent, Fixture, PATIENCE};
 use super::{api, create, get};
 use crate::fast_clock::FastClock;
 

@@ -10,7 +10,7 @@ use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 use super::{api, create, get};
 
 /// A span, as days before now.

@@ -9,7 +9,7 @@ use vigilmon_proto::v1::channel_service_client::ChannelServiceClient;
 use vigilmon_proto::v1::heartbeat_service_client::HeartbeatServiceClient;
 use vigilmon_proto::v1::route_service_client::RouteServiceClient;
 
-use super::scene::Fixture;
+use super::fixture::Fixture;
 
 fn seconds(seconds: i64) -> prost_types::Duration {
     prost_types::Duration { seconds, nanos: 0 }

@@ -31,7 +31,7 @@ use crate::pages::components::uptime::Figure;
 
 pub(super) mod actions;
 pub(super) mod form;
-mod given;
+mod form_values;
 pub(super) mod pings;
 
 /// The number of pings listed by default.

@@ -9,9 +9,9 @@
 
 mod certificate;
 mod client_auth;
-mod own;
+mod handshake_error;
+mod monitor_certificates;
 mod p521;
-mod refused;
 mod trust;
 mod unverified;
 mod verifier;
@@ -31,8 +31,8 @@ use vigilmon_model::outcome::ReasonCode;
 
 pub(in crate::check) use self::certificate::{identify, not_after};
 pub(in crate::check) use self::client_auth::ClientAuth;
-use self::own::Cache;
-pub(in crate::check) use self::refused::{STARTTLS_HINT, client_certificate_alert};
+pub(in crate::check) use self::handshake_error::{STARTTLS_HINT, client_certificate_alert};
+use self::monitor_certificates::Cache;
 use self::trust::{Earliest, Trust};
 use self::verifier::Verifier;
 use crate::check::failure::Failure;
@@ -151,7 +151,9 @@ impl Tls {
         trace.certificate = verifier.leaf.get().cloned();
         let stream = connected.map_err(|error| {
             let rejection = verifier.rejection.get().cloned();
-            rejection.unwrap_or_else(|| refused::failed(&error, bare, client_auth.was_requested()))
+            rejection.unwrap_or_else(|| {
+                handshake_error::failed(&error, bare, client_auth.was_requested())
+            })
         })?;
         let expiry = verifier
             .earliest

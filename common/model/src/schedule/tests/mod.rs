@@ -1,13 +1,13 @@
 //! A harness that drives the scheduler with simulated clocks and check durations, and asserts its
 //! invariants at every start.
 
-mod asked;
 mod clocks;
 mod first;
 mod load;
+mod on_demand;
 mod outages;
-mod planned;
 mod properties;
+mod scheduled;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

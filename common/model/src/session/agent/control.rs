@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use super::asked::RequestAction;
-use super::held::{Change, Mismatch};
+use super::assignment_state::{Change, Mismatch};
 use super::link::{Link, Up};
+use super::on_demand::RequestAction;
 use super::reconnect::fraction_of;
 use super::saved::Contact;
 use super::{AgentEnd, Effect, SUMMARY_MAX, WELCOME_WAIT};

@@ -10,9 +10,9 @@ use crate::session::testing::{
     unreadable, welcome,
 };
 
-mod asked;
 mod assignment;
 mod connecting;
+mod requests;
 mod results;
 mod saved;
 

@@ -23,12 +23,12 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Syntax, Table, ValueType};
 
 mod cases;
-mod given;
+mod form_values;
 mod layout;
 mod password;
 mod untouched;
 
-pub(crate) use given::{FormValues, SubmittedForm};
+pub(crate) use form_values::{FormValues, SubmittedForm};
 pub(crate) use layout::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, look,
 };
@@ -358,7 +358,9 @@ impl<M: Default + 'static> Form<M> {
             let kept = stored.map(|stored| leaf.key.texts(stored));
             for text in &mut texts {
                 let mut kept = kept.iter().flatten();
-                if let Some(kept) = kept.find(|kept| given::normalize_line_endings(kept) == *text) {
+                if let Some(kept) =
+                    kept.find(|kept| form_values::normalize_line_endings(kept) == *text)
+                {
                     text.clone_from(kept);
                 }
             }
@@ -518,9 +520,10 @@ impl<M: Default + 'static> Form<M> {
                 }
                 Input::Names(line(), offered)
             }
-            Widget::Lines => {
-                Input::Lines(line(), values.all(&given::multiline_field(path)).to_vec())
-            }
+            Widget::Lines => Input::Lines(
+                line(),
+                values.all(&form_values::multiline_field(path)).to_vec(),
+            ),
             Widget::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
             Widget::Steps => {
                 let names = lists.channels.iter().map(|(_, name)| name.clone());

@@ -11,7 +11,7 @@ use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::keys::HEARTBEAT;
 use vigilmon_proto::v1;
 
-use super::given::{read, select_schedule};
+use super::form_values::{read, select_schedule};
 use crate::pages::forms::fields::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
     look,

@@ -15,7 +15,7 @@ use vigilmon_model::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 
 use super::certificate::{ca_name, display_name, period, read};
-use super::refused::CERTIFICATE_REQUIRED;
+use super::handshake_error::CERTIFICATE_REQUIRED;
 use crate::probe::Checked;
 
 /// The statuses with which servers and proxies reject a client certificate.

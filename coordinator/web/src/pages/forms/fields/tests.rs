@@ -78,7 +78,7 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
 /// What a browser makes of a form that nobody changes.
 fn sent(given: &FormValues) -> FormValues {
     let pairs = given.pairs();
-    let lines = |text: &str| given::normalize_line_endings(text).replace('\n', "\r\n");
+    let lines = |text: &str| form_values::normalize_line_endings(text).replace('\n', "\r\n");
     FormValues::from_pairs(
         pairs
             .into_iter()

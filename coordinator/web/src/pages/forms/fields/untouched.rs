@@ -5,7 +5,7 @@
 
 use vigilmon_proto::keys::{Field, Key, ValueType};
 
-use super::given::normalize_line_endings;
+use super::form_values::normalize_line_endings;
 use super::{Form, FormValues, Leaf, Widget};
 
 impl<M: Default + 'static> Form<M> {

@@ -9,10 +9,10 @@ use vigilmon_engine::engine::{Actor, PingRequest};
 use vigilmon_store::memory::MemoryHistory;
 
 use crate::coordinator::{Coordinator, configured_stores};
-use crate::dice::Dice;
 use crate::faults::{Fault, Kind, Moment};
 use crate::mutants::Defect;
 use crate::oracle::watch_deadlines;
+use crate::rng::Dice;
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, secs};
 use crate::{agent, maintenance};

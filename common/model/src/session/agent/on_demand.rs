@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::held::AssignmentState;
+use super::assignment_state::AssignmentState;
 use crate::id::MonitorId;
 use crate::outcome::{Reason, ReasonCode};
 use crate::schedule::{Assignment, CheckSpec};

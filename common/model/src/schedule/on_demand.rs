@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::assigned::destination;
 use super::assignment::CheckSpec;
 use super::concurrency::{Class, Permit};
-use super::exchange::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
+use super::events::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
 use super::scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
 use super::timers::RunRef;
 use crate::id::MonitorId;

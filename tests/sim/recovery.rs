@@ -18,9 +18,9 @@ use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::time::Time;
 use vigilmon_store::{ResultQuery, Stores};
 
-use crate::dice::Dice;
 use crate::faults::{FOR_EVER, Fault, Kind};
 use crate::oracle::{Record, Saw, audit_uptime, required, window};
+use crate::rng::Dice;
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, JOB_GRACE, World, secs};
 

@@ -7,8 +7,8 @@
 use jiff::civil::date;
 use vigilmon_model::plural::counted;
 
+use super::diagnosis::{self, Explained};
 use super::fields::Fields;
-use super::pasted::{self, Explained};
 
 /// Names for expressions, as cron has them.
 const NAMED: [(&str, &str); 7] = [
@@ -56,7 +56,7 @@ pub(super) fn read(text: &str) -> Result<(String, Fields), Explained> {
         });
     }
     let parts: Vec<&str> = text.split_whitespace().collect();
-    read_parts(&parts).map_err(|cause| pasted::explain(text, cause))
+    read_parts(&parts).map_err(|cause| diagnosis::explain(text, cause))
 }
 
 /// The same of words: five fields, or a name for them.

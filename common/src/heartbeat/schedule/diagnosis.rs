@@ -11,7 +11,7 @@ use vigilmon_model::duration;
 
 use super::super::is_pasted;
 use super::calendars;
-use super::reading::{self, shown};
+use super::parser::{self, shown};
 
 /// Programs that a crontab calls by name, so that they are no user.
 const INTERPRETERS: [&str; 16] = [
@@ -153,10 +153,10 @@ pub(super) fn explain(text: &str, refused: String) -> Explained {
         };
     }
     let every = line.fields(&mut words);
-    let unwrapped = reading::with_plain_ranges(&words);
-    let read = reading::read_parts(&unwrapped);
+    let unwrapped = parser::with_plain_ranges(&words);
+    let read = parser::read_parts(&unwrapped);
     // What is wrong with a field is said of the line that it stands in, too.
-    let within = reading::read_parts(&words).err();
+    let within = parser::read_parts(&words).err();
     let mut causes = line.found;
     match within {
         Some(within) if !causes.is_empty() => causes.push(within),
@@ -301,7 +301,7 @@ impl Line {
             };
             // Without its last field it may say something else, and that is as easily meant.
             self.without_last = match words[..] {
-                [.., "*"] if count == 6 => reading::read_parts(&words[..5]).ok().map(|read| read.0),
+                [.., "*"] if count == 6 => parser::read_parts(&words[..5]).ok().map(|read| read.0),
                 _ => None,
             };
             let seconds = format!("the first field is seconds{and_years}");
@@ -350,5 +350,5 @@ fn variable(word: &str) -> Option<(&str, &str)> {
 fn is_field(word: &str) -> bool {
     let inside = |b: u8| b.is_ascii_alphanumeric() || b"*/,-?#".contains(&b);
     let begins = |b: u8| b.is_ascii_digit() || b == b'*' || b == b'?';
-    word.bytes().all(inside) && (word.bytes().next().is_some_and(begins) || reading::is_name(word))
+    word.bytes().all(inside) && (word.bytes().next().is_some_and(begins) || parser::is_name(word))
 }

@@ -8,9 +8,9 @@ use vigilmon_store::Stores;
 
 use super::Healing;
 use crate::coordinator::Coordinator;
+use crate::fault_phase;
 use crate::faults::{Fault, Kind};
 use crate::oracle::Record;
-use crate::trouble;
 use crate::world::{World, secs};
 
 /// The time in which a monitor regains its whole allowance of confirmation checks.
@@ -25,7 +25,7 @@ impl Healing<'_> {
         if sim.world.seed % 100 == 53 {
             // The votes from before the change must not hide the results after it.
             let (at, kind) = (sim.now(), Kind::ClockSet { seconds: -3600 });
-            trouble::operate(
+            fault_phase::operate(
                 sim.clone(),
                 Fault {
                     at,
