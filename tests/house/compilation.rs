@@ -1,4 +1,4 @@
-//! Assumptions that let `tests/run` compile less.
+//! Assumptions that let the builds compile less.
 
 use std::collections::BTreeSet;
 
@@ -42,5 +42,18 @@ fn the_test_runner_enables_the_same_features_as_the_workspace() {
     assert_no_findings(
         "add these to the dev-dependencies in tests/runner/Cargo.toml:",
         &Vec::from_iter(missing),
+    );
+}
+
+#[test]
+fn the_dist_profile_reverts_the_exceptions_of_the_release_profile() {
+    let manifest: toml::Table = include_str!("../../Cargo.toml").parse().unwrap();
+    let packages = |profile: &str| manifest["profile"][profile]["package"].as_table().unwrap();
+    let missing = packages("release")
+        .keys()
+        .filter(|name| *name != "libsqlite3-sys" && !packages("dist").contains_key(*name));
+    assert_no_findings(
+        "add these to [profile.dist.package]:",
+        &Vec::from_iter(missing.cloned()),
     );
 }
