@@ -4,7 +4,6 @@
 //! counted agents, it abstains. Each property of a Down vote also requires a strict majority, so
 //! that a permanently faulty agent cannot confirm its neighbor's lost packet:
 //!
-//!
 //! - `live`: the latest result is Down, and is not just restored from a summary.
 //! - `in_window`: that result started after the confirmation round began and `down_after` elapsed.
 //! - `repeated`: that result started at least 1 s after the first of its streak.

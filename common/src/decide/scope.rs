@@ -1,6 +1,5 @@
 //! Opens and resolves incidents, and moves them between global and regional scope.
 //!
-//!
 //! | Incident | Condition (k is the quorum)                                | Result                |
 //! |----------|------------------------------------------------------------|-----------------------|
 //! | none     | k confirmed Down votes                                     | global                |

@@ -257,10 +257,9 @@ pub enum HeartbeatStatus {
     New,
     /// The last expected ping arrived.
     Up,
-    /// A ping is overdue but within the grace period, or none has arrived since a manual
-    /// resolution.
+    /// A ping is overdue but within the grace period.
     Late,
-    /// An incident is open: a ping is missing, the job failed or ran for too long.
+    /// A ping is missing, or the job failed or overran. This can outlast a manual resolution.
     Down,
     /// Alerts are suspended.
     Paused,

@@ -1,12 +1,12 @@
-//! Slugs: names as they stand in URLs. One leads to one heartbeat, so a name whose slug another
-//! heartbeat has is refused.
+//! Derives the slugs that identify heartbeats in ping URLs. A name is rejected if its slug is
+//! taken.
 
 use percent_encoding::{CONTROLS, utf8_percent_encode};
 use vigilmon_model::name::{Class, Name, composed};
 use vigilmon_model::problem::Problem;
 
-/// A name in lower case and composed, every run of characters that are no letters, digits or marks
-/// as one `-`, none at the ends. Two names may have the same slug.
+/// Lowercases and normalizes a name, and joins its runs of letters, digits and marks with `-`.
+/// Different names can have the same slug.
 #[must_use]
 pub fn slug(name: &str) -> String {
     let mut slug = String::with_capacity(name.len());
@@ -31,19 +31,19 @@ pub fn slug(name: &str) -> String {
     composed(&lower).into_owned()
 }
 
-/// Whether a heartbeat can be made that has this text as its name and as its slug.
+/// Whether `text` is a valid name and its own slug.
 #[must_use]
 pub fn is_slug(text: &str) -> bool {
     slug(text) == text && Name::parse(text).is_ok()
 }
 
-/// A slug as URLs have it: what is not ASCII is percent-encoded.
+/// Percent-encodes a slug's non-ASCII characters.
 #[must_use]
 pub fn slug_in_url(slug: &str) -> String {
     utf8_percent_encode(slug, CONTROLS).to_string()
 }
 
-/// What is wrong with a name whose slug the heartbeat `other` has.
+/// The validation error for a name that has the same slug as heartbeat `other`.
 #[must_use]
 pub fn slug_taken(name: &str, other: &str) -> Problem {
     Problem {

@@ -1,9 +1,9 @@
-//! Snippets: how a job of any sort pings, ready to be copied.
+//! Generates example code that pings a heartbeat from common schedulers and languages.
 //!
-//! Each is a whole file, or files one after the other that begin with their names. All have a bound
-//! on how long a ping may take, none lets a ping that cannot be sent stop the job, and in none does
-//! a job that failed say that it is done. What a scheduler cannot say of a schedule is left out:
-//! cron has no seconds, and few schedulers know the last Friday of a month.
+//! A snippet is a complete file, or several files headed by their names. In each, pings have a
+//! timeout, a failed ping does not stop the job, and a failed job never reports success. A
+//! scheduler is omitted if it cannot express the schedule, such as seconds or the last Friday of a
+//! month.
 
 use std::time::Duration;
 
@@ -16,25 +16,24 @@ use times::Times;
 
 mod times;
 
-/// Longest name that is made of a heartbeat's: a Kubernetes CronJob's.
+/// The maximum length of a generated name, which is the limit for a Kubernetes CronJob.
 const NAME_MAX: usize = 52;
-/// How long a job of GitHub Actions may take where no longest run is set; GitHub's own default.
+/// GitHub's default job timeout, used if there is no maximum run time.
 const GITHUB_MINUTES: u64 = 360;
 
-/// Pauses of 1, 2, 4, 8 and 16 s lie between the tries, so that a ping outlives a restart of the
-/// coordinator; without `--retry-connrefused` curl gives up at the first closed port.
+/// Retries after 1, 2, 4, 8 and 16 s, so that a ping survives a coordinator restart. Without
+/// `--retry-connrefused`, curl would not retry a closed port.
 const CURL: &str = "curl -fsS -m 10 --retry 5 --retry-connrefused -o /dev/null";
-/// What a tool's limit leaves beyond the longest run: the ping before it may be tried for a minute
-/// and a half where nothing answers.
+/// Added to the maximum run time for a tool's timeout, because the start ping can retry for 90 s.
 const AROUND_RUN: Duration = Duration::from_secs(120);
 const LIMIT: &str = "The maximum run time plus 2 minutes";
 
-/// How a job of one sort pings.
+/// Example code for one tool.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Snippet {
-    /// The tool that it is for, in one word.
+    /// The tool's identifier.
     pub tool: &'static str,
-    /// What it is, for a heading.
+    /// The heading.
     pub title: &'static str,
     /// The text to copy; ends with a line break.
     pub text: String,
@@ -45,10 +44,10 @@ pub struct Snippet {
 pub fn all(url: &str, spec: &HeartbeatSpec) -> Vec<Snippet> {
     let times = Times::of(spec);
     let known = known(url, spec, &times);
-    let mut made = Vec::new();
+    let mut snippets = Vec::new();
     let mut add = |tool, title, templates: &[&str]| {
         let text = fill(&templates.concat(), &known);
-        made.push(Snippet { tool, title, text });
+        snippets.push(Snippet { tool, title, text });
     };
     let calendar = times.calendar().is_some();
     let (portable, named) = (times.portable().is_some(), times.named().is_some());
@@ -82,7 +81,7 @@ pub fn all(url: &str, spec: &HeartbeatSpec) -> Vec<Snippet> {
     add("node", "Node.js", &[NODE]);
     add("go", "Go", &[GO]);
     add("rust", "Rust", &[RUST]);
-    for snippet in &mut made {
+    for snippet in &mut snippets {
         let imports = match snippet.tool {
             "apscheduler" => APSCHEDULER_IMPORTS,
             "celery" => CELERY_IMPORTS,
@@ -91,7 +90,7 @@ pub fn all(url: &str, spec: &HeartbeatSpec) -> Vec<Snippet> {
         let limit = limit(snippet.tool, spec.max_run);
         snippet.text = fill(&snippet.text, &[("imports", imports.to_owned()), limit]);
     }
-    made
+    snippets
 }
 
 const SHELL: &str = include_str!("snippets/shell.sh.in");
@@ -115,7 +114,7 @@ const APSCHEDULER_IMPORTS: &str = "from apscheduler.schedulers.blocking import B
                                    from apscheduler.triggers.cron import CronTrigger\n";
 const CELERY_IMPORTS: &str = "from celery import Celery\nfrom celery.schedules import crontab\n";
 
-/// What may stand between `<<` and `>>` in a template, and what it stands for.
+/// The name of a `<<placeholder>>` in a template, and its value.
 type Known = (&'static str, String);
 
 fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
@@ -130,12 +129,12 @@ fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
             .div_ceil(60)
             .clamp(1, GITHUB_MINUTES)
     });
-    // UTC is what GitHub takes without it, and older servers of companies know no other.
+    // UTC is GitHub's default, and older Enterprise Servers support no other zone.
     let github_zone = match times.time_zone() {
         "UTC" => String::new(),
         zone => format!("\n      timezone: \"{zone}\""),
     };
-    let mut known = vec![
+    let mut values = vec![
         ("url", url.to_owned()),
         ("name", spec.name.to_string()),
         ("slug", file_name(spec.name.as_str())),
@@ -153,12 +152,12 @@ fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
         ("named", times.named().unwrap_or_default()),
     ];
     let fields = ["minute", "hour", "day", "month", "weekday"];
-    let said = times.portable().unwrap_or_default();
-    known.extend(fields.into_iter().zip(said.split(' ').map(str::to_owned)));
-    known
+    let expression = times.portable().unwrap_or_default();
+    values.extend(fields.into_iter().zip(expression.split(' ').map(str::to_owned)));
+    values
 }
 
-/// How a tool ends a run that takes too long, and its pings with it.
+/// The tool's timeout setting, which covers the run and its pings.
 fn limit(tool: &str, max_run: Option<Duration>) -> Known {
     let text = max_run
         .map(|run| (run + AROUND_RUN).as_secs())
@@ -174,38 +173,38 @@ fn limit(tool: &str, max_run: Option<Duration>) -> Known {
     ("limit", text.unwrap_or_default())
 }
 
-fn fill(template: &str, known: &[Known]) -> String {
-    known
+fn fill(template: &str, placeholders: &[Known]) -> String {
+    placeholders
         .iter()
         .fold(template.to_owned(), |text, (key, value)| {
             text.replace(&format!("<<{key}>>"), value)
         })
 }
 
-/// The name of files, units and Kubernetes' objects, which have ASCII alone. Accents are left out;
-/// where a letter is, digits made of the whole name tell it from others.
+/// An ASCII name for files, units and Kubernetes objects. Accents are stripped. If a letter is
+/// dropped, a hash suffix keeps the name distinct.
 fn file_name(name: &str) -> String {
-    /// Digits that stand for letters.
+    /// The length of the hash suffix.
     const DIGITS: usize = 6;
     let slug = super::slug(name);
-    let apart = DecomposingNormalizerBorrowed::new_nfd().normalize(&slug);
-    let letters = apart.chars().filter(|c| Class::of(*c) != Class::Mark);
+    let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(&slug);
+    let letters = decomposed.chars().filter(|c| Class::of(*c) != Class::Mark);
     let ascii: String = letters
         .map(|c| if c.is_ascii() { c } else { ' ' })
         .collect();
-    let cut = |text: &str, most: usize| {
-        let cut: String = text.chars().take(most).collect();
+    let cut = |text: &str, max: usize| {
+        let cut: String = text.chars().take(max).collect();
         cut.trim_end_matches('-').to_owned()
     };
     if !ascii.contains(' ') {
         return cut(&ascii, NAME_MAX);
     }
-    let known = match super::slug(&ascii) {
+    let prefix = match super::slug(&ascii) {
         none if none.is_empty() => "job".to_owned(),
-        known => cut(&known, NAME_MAX - DIGITS - 1),
+        prefix => cut(&prefix, NAME_MAX - DIGITS - 1),
     };
     let digits = format!("{:016x}", h(slug.as_bytes()));
-    format!("{known}-{}", &digits[..DIGITS])
+    format!("{prefix}-{}", &digits[..DIGITS])
 }
 
 #[cfg(test)]

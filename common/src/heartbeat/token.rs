@@ -36,7 +36,7 @@ pub fn check_ping_token(text: &str) -> Result<(), Problem> {
     Err(ping_token_problem(message, remedy))
 }
 
-/// The problem of a ping token that another heartbeat has. It is the same for every heartbeat and
+/// The validation error for a ping token that is in use. It is the same for every heartbeat and
 /// project, so that it does not reveal the owner.
 #[must_use]
 pub fn ping_token_taken() -> Problem {

@@ -35,13 +35,12 @@ pub struct Comparison {
 /// Regions that are all healthy, or that fail in the same way.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Group {
-    /// Whether they fail.
     pub is_failing: bool,
-    /// Their IDs, sorted.
+    /// Sorted by ID.
     pub regions: Vec<Region>,
 }
 
-/// Something that is compared.
+/// An attribute of a check that is compared across regions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fact {
     /// The outcome or failure reason.
@@ -63,7 +62,6 @@ pub enum Fact {
 /// One fact across all groups.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Row {
-    /// What is compared.
     pub fact: Fact,
     /// One cell for each group, in the same order.
     pub cells: Vec<Cell>,
@@ -72,7 +70,8 @@ pub struct Row {
 /// One fact in one group.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cell {
-    /// Whether it sets this group apart from the healthy regions or, without any, from the others.
+    /// Whether the fact distinguishes this group from the healthy regions or, without any, from the
+    /// others.
     pub differs: bool,
     /// The distinct values. There is at least one.
     pub values: Vec<Value>,
@@ -85,7 +84,7 @@ pub struct Value {
     pub text: String,
     /// Whether `text` is something that the regions observed.
     pub is_observed: bool,
-    /// Their IDs, sorted.
+    /// Sorted by ID.
     pub regions: Vec<Region>,
 }
 
@@ -112,7 +111,7 @@ impl Incident {
 }
 
 impl Fact {
-    /// Its name in JSON and the APIs.
+    /// The name in JSON and the APIs.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -126,7 +125,7 @@ impl Fact {
         }
     }
 
-    /// Its label in tables.
+    /// The label in tables.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -140,7 +139,7 @@ impl Fact {
         }
     }
 
-    /// Whether it identifies a server, and so varies by design behind a CDN or load balancer.
+    /// Whether the fact identifies a server, and so varies by design behind a CDN or load balancer.
     const fn identifies_server(self) -> bool {
         matches!(self, Self::Address | Self::NameServer | Self::Certificate)
     }
@@ -165,7 +164,7 @@ impl Fact {
         }
     }
 
-    /// Why a check has no value for it.
+    /// Why a check has no value for this fact.
     fn placeholder(self, sample: &Sample<'_>) -> &'static str {
         let trace = sample.agent.trace.as_deref();
         let is_complete = trace.is_some_and(|trace| trace.phase.is_some());

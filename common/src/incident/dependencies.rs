@@ -34,9 +34,8 @@ pub struct Confirmation {
 /// The effect of one ancestor's outage on an incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hold {
-    /// The ancestor.
     pub ancestor: MonitorId,
-    /// Its last known name.
+    /// The ancestor's last known name.
     pub name: String,
     /// The channels that receive the ancestor's incident.
     pub channels: BTreeSet<ChannelId>,

@@ -1,8 +1,7 @@
-//! The incidents of one monitor, heartbeat or system cause: at most one is open.
+//! Records the incidents of one monitor, heartbeat or system cause. At most one is open.
 //!
-//! Every change of the open incident is a transition, and returns the incident as it was right
-//! after it, to be committed with its messages. What opens an incident, and when it may be closed,
-//! its owner decides.
+//! Each transition returns a copy of the updated incident, to be committed with its notifications.
+//! The caller decides when an incident opens and whether it may close.
 
 use std::borrow::BorrowMut;
 
@@ -10,36 +9,33 @@ use vigilmon_model::time::Time;
 
 use super::{Author, Evidence, Incident, IncidentStatus, Resolution, TransitionKind};
 
-/// See the module.
+/// A subject's open incident, and the bookkeeping for earlier ones.
 pub type IncidentLog = IncidentLogOf<Incident>;
 
 /// An [`IncidentLog`] that holds its open incident as `I`, which is `Incident` or `Box<Incident>`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct IncidentLogOf<I> {
-    /// Incidents opened so far; part of the next one's id.
+    /// The number of incidents opened so far, from which the next ID is derived.
     pub generation: u64,
-    /// The open incident.
     pub open: Option<I>,
     /// When the previous incident ended; the next one starts no earlier.
     pub last_ended_at: Option<Time>,
 }
 
-/// What a person does to an open incident.
+/// A manual action on an open incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ActionKind {
-    /// Takes it, with a note.
+    /// Acknowledges the incident, with a note.
     Acknowledge(String),
-    /// Closes it.
     Resolve {
-        /// Although it is still down.
+        /// Resolve even if the subject is still down.
         force: bool,
     },
-    /// Says something about it.
     Comment(String),
 }
 
 impl ActionKind {
-    /// Whether it would add nothing to this incident.
+    /// Whether the action would leave this incident unchanged.
     #[doc(hidden)]
     #[must_use]
     pub fn is_redundant(&self, incident: &Incident) -> bool {
@@ -47,7 +43,7 @@ impl ActionKind {
             && matches!(self, Self::Acknowledge(note) if note.is_empty())
     }
 
-    /// Its word in the audit log.
+    /// The action's name in the audit log.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
@@ -58,7 +54,7 @@ impl ActionKind {
     }
 }
 
-/// Why an action was refused. Nothing changed then.
+/// Why an action was rejected. A rejected action changes nothing.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
     /// There is no open incident.
@@ -67,12 +63,12 @@ pub enum Refusal {
     /// The monitor is still down.
     #[error("the monitor is still down (failing regions: {failing} of {assigned})")]
     StillDown {
-        /// Regions that vote Down.
+        /// The number of regions that vote Down.
         failing: u8,
-        /// Regions assigned.
+        /// The number of assigned regions.
         assigned: u8,
     },
-    /// The heartbeat has had no success since.
+    /// The heartbeat has had no success ping since the incident opened.
     #[error("the job has not reported success since the incident opened")]
     StillSilent,
 }
@@ -98,7 +94,7 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         self.generation.saturating_add(1)
     }
 
-    /// Opens an incident, the next generation's.
+    /// Opens an incident and increments the generation.
     pub fn begin(
         &mut self,
         incident: Incident,
@@ -111,8 +107,7 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         Box::new(open.clone())
     }
 
-    /// Adds a transition to the open incident. Status, scope and whatever else it changes are set
-    /// before.
+    /// Adds a transition to the open incident. Set its new status, scope and other fields first.
     pub fn transition(
         &mut self,
         kind: TransitionKind,
@@ -125,8 +120,7 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         Some(Box::new(open.clone()))
     }
 
-    /// Adds a transition of the open incident to another scope, the condition for which began at
-    /// `since`.
+    /// Adds a scope transition whose condition began at `since`.
     pub fn rescoped(
         &mut self,
         kind: TransitionKind,
@@ -152,12 +146,12 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         let mut closed: Box<Incident> = self.open.take()?.into();
         closed.end(resolution, ended_at, now);
         closed.add(TransitionKind::Resolved, author, evidence, now);
-        // Where the clock was set back, the incident started in what is the future now.
+        // The end can be in the future if the clock was set back.
         self.last_ended_at = closed.ended_at.map(|at| at.min(now));
         Some(closed)
     }
 
-    /// Does to the open incident what a person wants. Whether it may be closed is checked before.
+    /// Applies a manual action. The caller must check first that a resolution is allowed.
     pub fn act(&mut self, by: String, action: ActionKind, now: Time) -> Option<Box<Incident>> {
         let (kind, note) = match action {
             ActionKind::Acknowledge(note) => {
@@ -174,8 +168,8 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         self.transition(kind, Author::of(by, note), None, now)
     }
 
-    /// Takes over what was added to the last transition before it was committed: its completed
-    /// evidence, and which channels were told. Later transitions carry both.
+    /// Merges the completed evidence and the notified channels from the committed copy of the last
+    /// transition, so that later transitions include them.
     pub fn complete(&mut self, committed: &Incident) {
         let open = self.open_mut().filter(|open| open.id == committed.id);
         let Some((open, last)) = open.zip(committed.transitions.last()) else {
@@ -183,9 +177,9 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         };
         open.told.clone_from(&committed.told);
         open.scheduled.clone_from(&committed.scheduled);
-        let mut here = open.transitions.iter_mut().rev();
-        if let Some(here) = here.find(|here| here.seq == last.seq) {
-            here.evidence.clone_from(&last.evidence);
+        let mut own = open.transitions.iter_mut().rev();
+        if let Some(own) = own.find(|own| own.seq == last.seq) {
+            own.evidence.clone_from(&last.evidence);
         }
     }
 }

@@ -1,7 +1,8 @@
-//! Identifiers of objects: opaque UUIDs, one type per kind of object so that they cannot be mixed.
+//! Object IDs: opaque UUIDs, with a distinct Rust type for each object type.
 //!
-//! New ones are UUIDv7 made from a time and ten random bytes that the caller brings; agents' and
-//! incidents' are derived (see [`crate::identity`]), so that both sides of a crash agree on them.
+//! New IDs are UUIDv7, from a time and ten random bytes that the caller supplies. Agent and
+//! incident IDs are derived instead (see [`crate::identity`]), so that they are the same after a
+//! crash.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +12,7 @@ use uuid::Uuid;
 
 use crate::time::Time;
 
-/// A text that is not an identifier.
+/// A parse error, with the rejected input.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid ID")]
 pub struct InvalidId(pub String);
@@ -24,7 +25,7 @@ macro_rules! ids {
         pub struct $name(Uuid);
 
         impl $name {
-            /// A UUIDv7: sorts by `now`, told apart by `random`.
+            /// A UUIDv7, which sorts by `now`.
             #[must_use]
             pub fn new(now: Time, random: [u8; 10]) -> Self {
                 let millis = u64::try_from(now.as_millis()).unwrap_or(0);
@@ -37,13 +38,13 @@ macro_rules! ids {
                 self.0.as_bytes()
             }
 
-            /// From 16 stored bytes.
+            /// The inverse of `as_bytes`.
             #[must_use]
             pub const fn from_bytes(bytes: [u8; 16]) -> Self {
                 Self(Uuid::from_bytes(bytes))
             }
 
-            /// From a digest: a UUIDv8 of its first 16 bytes.
+            /// A UUIDv8 from the first 16 bytes of a digest.
             #[must_use]
             pub fn from_digest(digest: [u8; 16]) -> Self {
                 Self(uuid::Builder::from_custom_bytes(digest).into_uuid())
@@ -70,23 +71,23 @@ ids! {
     MonitorId;
     /// A probe agent; derived from its token and name, so a restart keeps it.
     AgentId;
-    /// One run of an agent process; a new one fences the sessions of the former.
+    /// One run of an agent process. A new ID fences the previous run's sessions.
     BootId;
     /// One session of an agent with a coordinator.
     SessionId;
     /// An incident; derived from store epoch, monitor and generation.
     IncidentId;
-    /// A warning; derived from store epoch, monitor and what it is about.
+    /// A warning; derived from store epoch, monitor and subject.
     WarningId;
-    /// A channel that notifications go to.
+    /// A notification channel.
     ChannelId;
-    /// A route that picks channels.
+    /// A notification route.
     RouteId;
     /// A silence.
     SilenceId;
     /// A public status page.
     StatusPageId;
-    /// A token, of the API or of agents.
+    /// An API token or agent token.
     TokenId;
     /// A project. Never reused, even if its name is.
     ProjectId;
@@ -112,7 +113,7 @@ impl Default for ProjectId {
 }
 
 impl Default for Epoch {
-    /// The life of no store.
+    /// The nil epoch, which no store has.
     fn default() -> Self {
         Self::from_bytes([0; 16])
     }

@@ -1,12 +1,11 @@
-//! Identity: the numbers that both sides, every version and both ends of a crash must agree on.
+//! Derives the hashes, IDs and keys that must be stable across processes, versions and crashes.
 //!
-//! Everything here is a pure function of its arguments, built on `h(x)`: the first 8 bytes,
-//! big-endian, of SHA-256. Golden values in the tests pin the results: a change of one is a change
-//! of the protocol and of every store, and moves phases, ids and idempotency keys of installations
-//! that already run.
+//! All functions are pure and based on SHA-256. Golden values in the tests pin the results.
+//! Changing one changes the protocol and the storage format, and alters the check phases, IDs and
+//! idempotency keys of existing installations.
 //!
-//! # What this module does not do
-//! It makes no new ids (see [`crate::id`]) and no secrets; nothing here may stand in for randomness.
+//! These values are predictable, so never use them as secrets or randomness. For new IDs, see
+//! [`crate::id`].
 
 use std::fmt;
 use std::time::Duration;
@@ -17,7 +16,7 @@ use crate::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, TokenId, Warni
 use crate::monitor::Meaning;
 use crate::time::Time;
 
-/// Into how many shards monitors are divided, whatever the number of their owners.
+/// The number of monitor shards, independent of the number of shard owners.
 pub const MONITOR_SHARDS: u8 = 64;
 
 /// `h(x)`: the first 8 bytes, big-endian, of SHA-256.
@@ -29,12 +28,12 @@ pub fn h(bytes: &[u8]) -> u64 {
 /// The shard of a monitor, below [`MONITOR_SHARDS`].
 #[must_use]
 pub fn shard(monitor: MonitorId) -> u8 {
-    // The remainder is below 64, so nothing is cut off.
+    // The remainder is below 64, so the cast is lossless.
     (h(monitor.as_bytes()) % u64::from(MONITOR_SHARDS)) as u8
 }
 
-/// Where one agent stands among all that check a monitor: its region's place in the monitor's
-/// sorted region list, and its own place among the region's agents.
+/// An agent's placement for a monitor: the index of its region in the monitor's sorted list, and
+/// its own index among the region's agents.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Place {
     rank: u16,
@@ -43,7 +42,7 @@ pub struct Place {
     replicas: u16,
 }
 
-/// A place that cannot be: both numbers must lie below their totals.
+/// A placement with an index out of range.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "invalid placement: region {rank} of {regions}, replica {replica} of {replicas} (zero-based)"
@@ -64,10 +63,10 @@ impl Place {
         replicas: 1,
     };
 
-    /// The place of replica `replica` of `replicas` in region `rank` of `regions`, from 0.
+    /// Creates a placement from zero-based indexes and their totals.
     ///
     /// # Errors
-    /// A number is not below its total.
+    /// An index is out of range.
     pub const fn new(
         rank: u16,
         regions: u16,
@@ -91,7 +90,7 @@ impl Place {
         }
     }
 
-    /// The place of the region in the monitor's sorted list.
+    /// The region's index in the monitor's sorted list.
     #[must_use]
     pub const fn rank(self) -> u16 {
         self.rank
@@ -103,7 +102,7 @@ impl Place {
         self.regions
     }
 
-    /// The place of the agent among its region's.
+    /// The agent's index within its region.
     #[must_use]
     pub const fn replica(self) -> u16 {
         self.replica
@@ -116,9 +115,9 @@ impl Place {
     }
 }
 
-/// The offset of a monitor's slots on the agent at `place`: below `interval`, in whole
-/// milliseconds. It spreads monitors over the interval, a monitor's regions evenly over it, and a
-/// region's replicas evenly between two regions. An interval below a millisecond has phase zero.
+/// The offset of an agent's scheduled checks within `interval`, in whole milliseconds. It spreads
+/// monitors over the interval, spaces a monitor's regions evenly, and spaces a region's replicas
+/// evenly between two regions. Zero for an interval below a millisecond.
 #[must_use]
 pub fn phase(monitor: MonitorId, interval: Duration, place: Place) -> Duration {
     let interval = interval.as_millis();
@@ -132,13 +131,13 @@ pub fn phase(monitor: MonitorId, interval: Duration, place: Place) -> Duration {
     Duration::from_millis(u64::try_from(offset).unwrap_or(u64::MAX))
 }
 
-/// The hash of one assignment, for the digest. The meaning stands for kind, target, request,
-/// assertions and timeout; the rest is what moves slots.
+/// The hash of one assignment, for the digest. `check_hash` covers the type, target, request,
+/// assertions and timeout. The other arguments determine the schedule.
 #[must_use]
-pub fn spec_hash(meaning: Meaning, interval: Duration, timeout: Duration, place: Place) -> u64 {
+pub fn spec_hash(check_hash: Meaning, interval: Duration, timeout: Duration, place: Place) -> u64 {
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let hash = Hash::of("assignment")
-        .number(meaning.0)
+        .number(check_hash.0)
         .number(millis(interval))
         .number(millis(timeout));
     let place = [place.rank, place.regions, place.replica, place.replicas];
@@ -155,33 +154,32 @@ pub(crate) fn public_only_hash(spec_hash: u64) -> u64 {
     first_u64(&Hash::of("public only").number(spec_hash).end())
 }
 
-/// The digest of an assignment: XOR over its monitors of `h(monitor id ‖ spec hash)`, so that a
-/// change costs as much as itself and the order does not matter.
+/// The digest of an assignment: the XOR of `h(monitor id ‖ spec hash)` over its monitors. It is
+/// order-independent and can be updated incrementally.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct AssignmentDigest(u64);
 
 impl AssignmentDigest {
-    /// Of an empty assignment.
+    /// The digest of an empty assignment.
     pub const EMPTY: Self = Self(0);
 
-    /// As it came over the wire.
+    /// Converts from the wire format.
     #[must_use]
     pub const fn from_u64(value: u64) -> Self {
         Self(value)
     }
 
-    /// As it goes over the wire.
+    /// Converts to the wire format.
     #[must_use]
     pub const fn as_u64(self) -> u64 {
         self.0
     }
 
-    /// Counts a monitor in.
     pub fn add(&mut self, monitor: MonitorId, spec_hash: u64) {
         self.0 ^= Self::item(monitor, spec_hash);
     }
 
-    /// Counts a monitor out that was counted in with this hash.
+    /// Removes a monitor that was added with the same hash.
     pub fn remove(&mut self, monitor: MonitorId, spec_hash: u64) {
         self.0 ^= Self::item(monitor, spec_hash);
     }
@@ -200,16 +198,15 @@ impl fmt::Display for AssignmentDigest {
     }
 }
 
-/// The id of the agent that calls itself `name` and shows the agent token `token`: a restart keeps
-/// it, without a disk.
+/// Derives an agent's ID from its token and name, so that it survives restarts without storage.
 #[must_use]
 pub fn agent_id(token: TokenId, name: &str) -> AgentId {
     let digest = Hash::of("agent").bytes(token.as_bytes()).text(name).end();
     AgentId::from_digest(first_16(&digest))
 }
 
-/// The id of a monitor's incident number `generation`. A re-evaluation after a crash comes to the
-/// same one; another epoch never does.
+/// Derives the ID of a monitor's incident. It is the same if recomputed after a crash, and differs
+/// between epochs.
 #[must_use]
 pub fn incident_id(epoch: Epoch, monitor: MonitorId, generation: u64) -> IncidentId {
     let digest = Hash::of("incident")
@@ -220,8 +217,7 @@ pub fn incident_id(epoch: Epoch, monitor: MonitorId, generation: u64) -> Inciden
     IncidentId::from_digest(first_16(&digest))
 }
 
-/// The id of incident number `generation` of a cause in Vigilmon itself, such as
-/// `region_lost:us-east`.
+/// Derives the ID of a system incident from its cause, such as `region_lost:us-east`.
 #[must_use]
 pub fn system_incident_id(epoch: Epoch, cause: &str, generation: u64) -> IncidentId {
     let digest = Hash::of("system incident")
@@ -232,35 +228,35 @@ pub fn system_incident_id(epoch: Epoch, cause: &str, generation: u64) -> Inciden
     IncidentId::from_digest(first_16(&digest))
 }
 
-/// The id of a monitor's warning about `what`: of slow answers since a time, or of a certificate that
-/// ends then, so long before it. A re-evaluation after a crash comes to the same one.
+/// Derives a warning's ID, which is the same if recomputed after a crash. `at` is the start of the
+/// slow responses, or the expiry time to which `threshold` applies.
 #[must_use]
 pub fn warning_id(
     epoch: Epoch,
     monitor: MonitorId,
-    what: &str,
+    subject: &str,
     at: Time,
-    before: Duration,
+    threshold: Duration,
 ) -> WarningId {
     let digest = Hash::of("warning")
         .bytes(epoch.as_bytes())
         .bytes(monitor.as_bytes())
-        .text(what)
+        .text(subject)
         .number(at.as_millis().cast_unsigned())
-        .number(before.as_secs())
+        .number(threshold.as_secs())
         .end();
     WarningId::from_digest(first_16(&digest))
 }
 
-/// The id under which a message of a warning is sent again: what else was said of that is settled, and
-/// neither waits for the other.
+/// The ID under which a warning notification is resent. It differs from the original's, so that
+/// neither delivery waits for the other.
 #[must_use]
 pub fn resent_warning_id(key: &str) -> WarningId {
     WarningId::from_digest(first_16(&Hash::of("resent warning").text(key).end()))
 }
 
-/// The nonce of a `CheckNow`: `counter` tells apart those of one monitor in one millisecond.
-/// Derived, not random, so that the simulator repeats it; never zero, which the wire reads as none.
+/// The nonce of a `CheckNow`. `counter` distinguishes a monitor's requests within one millisecond.
+/// Deterministic for the simulator, and never zero, which means absent on the wire.
 #[must_use]
 pub fn nonce(monitor: MonitorId, now: Time, counter: u64) -> u64 {
     let digest = Hash::of("nonce")
@@ -296,10 +292,9 @@ pub enum Purpose {
     Reminder(u32),
 }
 
-/// The idempotency key of a notification, as in `webhook-id`: the same on every attempt, never
-/// shared by two rows. `n` tells apart repetitions such as reminders. After a restore an incident
-/// goes on from an earlier transition: the store's epoch keeps what happens then from having the
-/// key of what happened before.
+/// A notification's idempotency key, as in `webhook-id`: stable across attempts and unique per
+/// outbox entry. `n` distinguishes repetitions such as reminders. The epoch prevents reuse when a
+/// restore rewinds an incident to an earlier transition.
 #[must_use]
 pub fn notification_key(
     epoch: Epoch,
@@ -330,30 +325,29 @@ pub fn notification_key(
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
-/// The key of a fallback's copy of a row that another channel could not deliver.
+/// The idempotency key of a fallback channel's copy of an undeliverable outbox entry.
 #[must_use]
-pub fn copy_key(row: &str, to: ChannelId) -> String {
-    let digest = first_16(&Hash::of("copy").text(row).bytes(to.as_bytes()).end());
+pub fn copy_key(entry_key: &str, to: ChannelId) -> String {
+    let digest = first_16(&Hash::of("copy").text(entry_key).bytes(to.as_bytes()).end());
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
-/// The key of a row that takes another one's message to a single receiver of the same channel.
+/// The idempotency key of an outbox entry's copy for a single recipient of the same channel.
 #[must_use]
-pub fn receiver_key(row: &str, receiver: &str) -> String {
-    let digest = first_16(&Hash::of("receiver").text(row).text(receiver).end());
+pub fn receiver_key(entry_key: &str, recipient: &str) -> String {
+    let digest = first_16(&Hash::of("receiver").text(entry_key).text(recipient).end());
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
-/// The key of a digest: the same for the same rows, in any order.
+/// The idempotency key of a digest, independent of the order of its outbox entries.
 #[must_use]
-pub fn digest_key(mut rows: Vec<&str>) -> String {
-    rows.sort_unstable();
-    let hash = rows.into_iter().fold(Hash::of("digest"), Hash::text);
+pub fn digest_key(mut entry_keys: Vec<&str>) -> String {
+    entry_keys.sort_unstable();
+    let hash = entry_keys.into_iter().fold(Hash::of("digest"), Hash::text);
     format!("msg_{:032x}", u128::from_be_bytes(first_16(&hash.end())))
 }
 
-/// SHA-256 over parts that cannot run into each other: each is preceded by its length, the first
-/// names the purpose.
+/// SHA-256 over length-prefixed parts. The first part is a domain separator.
 struct Hash(Sha256);
 
 impl Hash {

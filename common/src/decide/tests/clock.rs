@@ -1,4 +1,4 @@
-//! Steps of the wall clock: they age and renew no vote, and fire nothing early.
+//! Tests that wall clock steps neither age nor renew votes, and fire no timer early.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Confirmation: one lost packet never pages anybody.
+//! Tests the confirmation of Down votes: a single lost packet never alerts.
 
 use super::*;
 

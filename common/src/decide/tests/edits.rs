@@ -1,4 +1,4 @@
-//! Edits, pauses, removals: what they do to votes and open incidents.
+//! Tests the effects of edits, pauses and removals on votes and open incidents.
 
 use super::*;
 

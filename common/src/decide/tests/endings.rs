@@ -1,4 +1,4 @@
-//! How incidents end by themselves.
+//! Tests the automatic resolution of incidents.
 
 use super::*;
 

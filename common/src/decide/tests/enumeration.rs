@@ -1,7 +1,8 @@
-//! With every region heard and timers run out, the scope is a function of the votes alone.
+//! Tests exhaustively that the scope depends only on the votes, once all regions have reported and
+//! all timers have expired.
 //!
-//! Votes are bits: bit r set means that region r votes Down. A start is the state that a history
-//! of such votes leads to, so it covers every scope, every set of named regions, every way there.
+//! Bit r of a vote set means that region r votes Down. The initial states are reached by histories
+//! of such votes, which cover every scope, set of affected regions and path.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Evidence: every decision says what it rested on and what would have changed it.
+//! Tests that evidence records the basis of each decision and what would have changed it.
 
 use super::*;
 use crate::incident::{Evidence, Standing};

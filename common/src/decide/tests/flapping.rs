@@ -1,4 +1,4 @@
-//! Ends that wait.
+//! Tests flap detection and the hold on resolutions.
 
 use super::*;
 use crate::incident::TransitionKind::{Flapping, Narrowed, Opened, Resolved};

@@ -1,4 +1,4 @@
-//! What must hold after every input, whatever it was.
+//! The invariants that are checked after every input.
 
 use super::*;
 use crate::warning::WarningAbout;

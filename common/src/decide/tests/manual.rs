@@ -1,4 +1,4 @@
-//! Acknowledging, commenting, closing by hand.
+//! Tests acknowledgments, comments, manual checks and manual resolutions.
 
 use super::*;
 

@@ -1,5 +1,5 @@
-//! A small world around one monitor: regions with agents, a clock that fires what is due, and
-//! the invariants that must hold after every input.
+//! The test fixture for one monitor: regions with agents, a virtual clock that fires timers, and
+//! invariant checks after every input.
 
 use std::num::NonZeroU8;
 use std::time::Duration;

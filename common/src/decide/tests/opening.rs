@@ -1,4 +1,4 @@
-//! The usual cases, end to end.
+//! Tests the common cases of opening and resolving an incident.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Every pair of an incident's state and an input.
+//! Tests every combination of incident state and input.
 
 use super::*;
 

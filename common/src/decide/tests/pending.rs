@@ -1,4 +1,4 @@
-//! `down_after`
+//! Tests the `down_after` delay before an incident opens.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Properties of any history: decisions follow from inputs alone, and names do not matter.
+//! Property tests: decisions depend only on the inputs, and not on region names.
 
 use proptest::prelude::*;
 

@@ -1,4 +1,4 @@
-//! Rounds, recovery, and what else is asked outside the slots.
+//! Tests confirmation rounds, recovery rounds and other unscheduled checks.
 
 use super::*;
 

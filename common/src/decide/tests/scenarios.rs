@@ -1,8 +1,8 @@
-//! Random scenarios: agents with slots, latency, losses and broken sessions around one monitor, a
-//! truth that changes, starts of the coordinator, edits and operator actions. The invariants are
-//! checked after every input; at the end faults heal, and what must become of it is checked too.
+//! Randomized scenarios for one monitor, with outages, latency, packet loss, disconnections,
+//! coordinator restarts, edits and manual actions. The invariants are checked after every input. At
+//! the end, all faults are removed and the final state is checked.
 //!
-//! A failing run prints its seed; `SEEDS` runs in order, so it comes again.
+//! A failing run prints its seed. `SEEDS` runs in order, so failures are reproducible.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Scope: opening, widening, narrowing.
+//! Tests the opening, widening and narrowing of incidents.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Starts of the coordinator, reconnects of agents, and the votes that they bring back.
+//! Tests how votes are restored after coordinator restarts and agent reconnects.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! When incidents began and ended.
+//! Tests the start and end times of incidents.
 
 use super::*;
 

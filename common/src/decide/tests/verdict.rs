@@ -1,4 +1,4 @@
-//! Quorum, verdict and status.
+//! Tests how the quorum determines a monitor's status.
 
 use super::*;
 

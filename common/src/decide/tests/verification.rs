@@ -1,4 +1,4 @@
-//! Checks on request: who runs them, and when their results are complete.
+//! Tests which agents run a verification, and when it completes.
 
 use super::*;
 

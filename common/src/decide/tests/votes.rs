@@ -1,4 +1,4 @@
-//! Order, freshness, agent votes and region votes.
+//! Tests agent and region votes, including result order and expiry.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What people hear of before it is an outage.
+//! Tests warnings about slow responses and about expiring certificates and domains.
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::http::DegradedLatency;

@@ -1,8 +1,8 @@
-//! What people paste for a cron expression: a line of a crontab, or what another scheduler takes.
+//! Diagnoses rejected cron expressions, such as whole crontab lines or the syntax of other
+//! schedulers.
 //!
-//! Each scheduler adds something of its own to the five fields. What that is can be told, and the
-//! schedule without it is then a matter of copying. Nothing is taken silently: a line with seconds or
-//! with a time zone means something else without them.
+//! The error identifies the extra parts and suggests a replacement. Input is never corrected
+//! silently, because dropping seconds or a time zone changes its meaning.
 
 use std::fmt;
 
@@ -13,30 +13,28 @@ use super::super::is_pasted;
 use super::calendars;
 use super::parser::{self, shown};
 
-/// Programs that a crontab calls by name, so that they are no user.
+/// Common commands in a crontab, which must not be mistaken for a user name.
 const INTERPRETERS: [&str; 16] = [
     "bash", "cd", "curl", "docker", "env", "flock", "nice", "node", "perl", "php", "python",
     "python3", "ruby", "sh", "sudo", "timeout",
 ];
 
-/// A schedule as the flags and keys of a heartbeat say it.
+/// A suggested schedule, as values for a heartbeat's settings.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Spelling {
-    /// The cron expression.
     pub cron: Option<String>,
-    /// Its time zone.
     pub tz: Option<String>,
-    /// The period.
+    /// The interval.
     pub every: Option<String>,
-    /// What else it may have been meant to say.
+    /// An alternative interpretation of the input.
     pub or: Option<Box<Self>>,
 }
 
-/// What stands between two readings.
+/// Separates two alternatives.
 const OR: &str = ", or ";
 
 impl fmt::Display for Spelling {
-    /// As flags: `--cron '0 2 * * *' --tz Europe/Berlin`.
+    /// Formats the suggestion as flags: `--cron '0 2 * * *' --tz Europe/Berlin`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let flag = |name: &str, value: &Option<String>, quote: &str| {
             let value = value.as_ref()?;
@@ -57,10 +55,10 @@ impl fmt::Display for Spelling {
 }
 
 impl Spelling {
-    /// What a remedy begins with that is a spelling.
+    /// The prefix of a hint that contains a suggestion.
     pub(in crate::heartbeat) const REMEDY: &str = "use ";
 
-    /// Reads the remedy of a refused schedule, so that it can be said as its reader writes it.
+    /// Parses the hint of a schedule error, so that it can be reformatted for a file or form.
     #[must_use]
     pub fn of_remedy(remedy: &str) -> Option<Self> {
         // Coordinators before 0.2.0 start the remedy with `write`.
@@ -89,7 +87,7 @@ impl Spelling {
         })
     }
 
-    /// As keys of a configuration file.
+    /// Formats the suggestion as configuration file keys.
     #[must_use]
     pub fn keys(&self) -> String {
         let keys = [
@@ -101,7 +99,7 @@ impl Spelling {
         self.with_other(keys.join(" and "), Self::keys)
     }
 
-    /// As fields of a form.
+    /// Formats the suggestion for a web form.
     #[must_use]
     pub fn fields(&self) -> String {
         let fields = match (&self.every, &self.cron, &self.tz) {
@@ -117,27 +115,26 @@ impl Spelling {
         self.with_other(fields, Self::fields)
     }
 
-    fn with_other(&self, said: String, say: fn(&Self) -> String) -> String {
+    fn with_other(&self, text: String, say: fn(&Self) -> String) -> String {
         match &self.or {
-            Some(other) => format!("{said}{OR}{}", say(other)),
-            None => said,
+            Some(other) => format!("{text}{OR}{}", say(other)),
+            None => text,
         }
     }
 }
 
-/// What a text that is no expression was to say.
+/// Why an expression is invalid, and how to fix it.
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    /// What is wrong with it.
     pub(super) cause: String,
-    /// How it is written here, where that is known.
+    /// A suggested replacement, if one is known.
     pub(super) spelling: Option<Spelling>,
 }
 
-/// Explains a text that was refused for this cause.
-pub(super) fn explain(text: &str, refused: String) -> Explained {
-    if let Some(explained) = of_other_schedulers(text.trim_matches(is_pasted)) {
-        return explained;
+/// Diagnoses `text`, which the parser rejected with `error`.
+pub(super) fn explain(text: &str, error: String) -> Explained {
+    if let Some(diagnosis) = of_other_schedulers(text.trim_matches(is_pasted)) {
+        return diagnosis;
     }
     let mut line = Line::default();
     let text = line.one_of_lines(text);
@@ -155,12 +152,12 @@ pub(super) fn explain(text: &str, refused: String) -> Explained {
     let every = line.fields(&mut words);
     let unwrapped = parser::with_plain_ranges(&words);
     let read = parser::read_parts(&unwrapped);
-    // What is wrong with a field is said of the line that it stands in, too.
-    let within = parser::read_parts(&words).err();
+    // Report an invalid field in addition to the problems with its line.
+    let field_error = parser::read_parts(&words).err();
     let mut causes = line.found;
-    match within {
-        Some(within) if !causes.is_empty() => causes.push(within),
-        Some(_) => causes.push(refused),
+    match field_error {
+        Some(field_error) if !causes.is_empty() => causes.push(field_error),
+        Some(_) => causes.push(error),
         None => {}
     }
     let spelling = match (every, read) {
@@ -190,7 +187,7 @@ pub(super) fn explain(text: &str, refused: String) -> Explained {
     }
 }
 
-/// Explains a schedule that is marked as one of another scheduler's.
+/// Diagnoses a schedule that has a systemd or EventBridge prefix.
 fn of_other_schedulers(text: &str) -> Option<Explained> {
     let inside = |name: &str| text.strip_prefix(name)?.strip_suffix(')');
     let (cause, spelling) = if let Some(times) = text.strip_prefix("OnCalendar=") {
@@ -211,17 +208,17 @@ fn of_other_schedulers(text: &str) -> Option<Explained> {
     })
 }
 
-/// What a line holds beside a schedule.
+/// Collects the parts of a line that do not belong in a schedule.
 #[derive(Default)]
 struct Line {
     found: Vec<String>,
     time_zone: Option<String>,
-    /// The expression without its last `*`, where that may be one too many.
+    /// The expression without its last `*`, if that may be a surplus field.
     without_last: Option<String>,
 }
 
 impl Line {
-    /// Takes off what stands around the fields: quotes, variables, a comment.
+    /// Strips quotes, variable assignments and a comment, and returns the remaining words.
     fn frame<'a>(&mut self, text: &'a str) -> Vec<&'a str> {
         let bare = text.trim_matches(is_pasted);
         if bare != text.trim() {
@@ -247,7 +244,7 @@ impl Line {
         words
     }
 
-    /// Leaves the first schedule of a crontab, with the variables above it.
+    /// Extracts a crontab's first schedule, with the variables above it.
     fn one_of_lines(&mut self, text: &str) -> String {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let (comments, lines): (Vec<&str>, Vec<&str>) =
@@ -256,7 +253,7 @@ impl Line {
             self.found.push("`#` starts a comment".to_owned());
         }
         if lines.is_empty() {
-            // It was switched off.
+            // The entry is commented out.
             let last = comments.last().copied().unwrap_or_default();
             return last.trim_start_matches('#').to_owned();
         }
@@ -273,8 +270,8 @@ impl Line {
         kept.join(" ")
     }
 
-    /// Leaves the five fields, or a name for them. Where the line is about seconds, the period that
-    /// it has instead is returned.
+    /// Reduces `words` to five fields or a shortcut. Returns an interval if the line specifies only
+    /// seconds.
     fn fields(&mut self, words: &mut Vec<&str>) -> Option<String> {
         let length = match words.first() {
             Some(name) if name.starts_with('@') => 1,
@@ -286,7 +283,8 @@ impl Line {
         let count = words.len();
         if length == 5 && count <= 7 && words.iter().all(|word| is_field(word)) {
             let too_many = format!("it has {count} fields instead of 5");
-            // Of the two fields for days one is `?` where there is a year, and `?` is nowhere else.
+            // Formats with a year require `?` in one of the two day fields, and allow it nowhere
+            // else.
             let is_year = |word: &str| word.len() == 4 && word.starts_with("20");
             if count == 6 && (words[2] == "?" || words[4] == "?" || is_year(words[5])) {
                 self.found
@@ -299,7 +297,7 @@ impl Line {
             } else {
                 ""
             };
-            // Without its last field it may say something else, and that is as easily meant.
+            // The last field may equally be the extra one, which gives a different schedule.
             self.without_last = match words[..] {
                 [.., "*"] if count == 6 => parser::read_parts(&words[..5]).ok().map(|read| read.0),
                 _ => None,
@@ -339,7 +337,7 @@ impl Line {
     }
 }
 
-/// The name and the value of a variable that is set.
+/// Parses a `NAME=value` assignment.
 fn variable(word: &str) -> Option<(&str, &str)> {
     let (name, value) = word.split_once('=')?;
     let inside = |b: u8| b.is_ascii_uppercase() || b.is_ascii_digit() || b == b'_';

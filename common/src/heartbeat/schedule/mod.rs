@@ -1,24 +1,20 @@
-//! When pings are expected: a period, or a cron expression with a time zone.
+//! Heartbeat schedules: an interval, or a cron expression with a time zone.
 //!
-//! # Cron times and daylight saving
-//! A cron expression speaks of local times, of which some do not exist and some come twice. What
-//! runs the job has its own way with them: cron, systemd, Kubernetes, APScheduler and the others
-//! skip, run at the end of the gap, run as much later as the gap is long, run once or twice. None
-//! of these ways may be a false alarm, so:
+//! # Daylight saving time
+//! Some local times are skipped and others are repeated. Schedulers (cron, systemd, Kubernetes,
+//! APScheduler) variously skip, delay or repeat the job, and none of this may cause a false alert:
 //!
-//! - A local time that does not exist expects nothing. A job that runs later instead settles
-//!   nothing by it, and owes nothing.
-//! - A local time that comes twice expects one ping, which may come at either: its window opens
-//!   before the first, and it is due at the second. A job that runs twice settles it with the
-//!   first ping.
+//! - A skipped local time expects no ping. A delayed run is neither required nor credited.
+//! - A repeated local time expects one ping at either occurrence. Its window opens before the
+//!   first, and it is due at the second.
 //!
-//! This holds of every expression, also of one like `*/10 * * * *`: some schedulers run such a
-//! job only in one of the two passes of the repeated hour. A silent job is still noticed in it, up
-//! to that hour later than on other days.
+//! This also applies to expressions such as `*/10 * * * *`, because some schedulers run them in
+//! only one pass of the repeated hour. A stopped job is then detected up to an hour later than
+//! usual.
 //!
 //! # Early pings
-//! A window opens five minutes before the due time, or half the time since the previous one where
-//! that is less: clocks differ, and a job may be started by hand a little early.
+//! To allow for clock skew and early manual runs, a window opens five minutes before the due time,
+//! or halfway from the previous due time if that is later.
 
 use std::fmt;
 use std::time::Duration;
@@ -38,22 +34,22 @@ mod parser;
 pub use diagnosis::Spelling;
 use fields::Fields;
 
-/// The time zone of a cron expression where the user says nothing.
+/// The default time zone of a cron expression.
 pub const TIME_ZONE_DEFAULT: &str = "UTC";
-/// So much of an expression that is refused is repeated, in characters.
+/// The maximum length of an expression quoted in an error, in characters.
 const GIVEN_MAX: usize = 100;
 
 /// When pings are expected.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Schedule {
-    /// One at least this often.
+    /// At least once per interval.
     Every(Duration),
-    /// One at each of these times.
+    /// At each time that the expression matches.
     Cron(Cron),
 }
 
 impl Schedule {
-    /// How much later than expected a ping may come where the user says nothing.
+    /// The grace period that applies unless one is configured.
     #[must_use]
     pub const fn default_grace(&self) -> Duration {
         match self {
@@ -63,10 +59,10 @@ impl Schedule {
     }
 }
 
-/// A cron expression of five fields and the time zone in which it is meant.
+/// A five-field cron expression with its time zone.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cron {
-    /// Boxed, like `fields`, so that a heartbeat with a period does not pay for its size.
+    /// Boxed, like `fields`, to keep interval schedules small.
     source: Box<Source>,
     fields: Box<Fields>,
     zone: TimeZone,
@@ -82,31 +78,28 @@ struct Source {
 /// A ping that a cron schedule expects.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Expected {
-    /// From when on a ping settles it.
+    /// The earliest time at which a ping counts.
     pub opens: Time,
-    /// When it is expected.
+    /// The due time.
     pub at: Time,
 }
 
-/// A text that is no schedule.
+/// An error in parsing a cron schedule.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidSchedule {
-    /// The expression.
     #[error("`{given}` is not a valid cron expression: {cause}")]
     Expression {
-        /// What was given.
+        /// The input, truncated.
         given: String,
-        /// What is wrong with it.
         cause: String,
-        /// How it is written here, where that is known.
+        /// A suggested replacement, if one is known.
         spelling: Option<Box<Spelling>>,
     },
-    /// The time zone.
     #[error("`{0}` is not a valid IANA time zone")]
     TimeZone(String),
 }
 
-/// The two moments of a local time: the same unless it comes twice.
+/// The two instants of a local time. They are equal unless the time is repeated.
 #[derive(Clone, Copy)]
 struct Moments {
     first: Time,
@@ -114,19 +107,18 @@ struct Moments {
 }
 
 impl Cron {
-    /// Reads an expression of five fields, or a name such as `@daily` for one, and the name of a
-    /// time zone.
+    /// Parses a five-field expression or a shortcut such as `@daily`, and an IANA time zone.
     ///
     /// # Errors
-    /// Either is malformed, or no date fits the expression.
+    /// Either is invalid, or the expression matches no date.
     pub fn parse(expression: &str, time_zone: &str) -> Result<Self, InvalidSchedule> {
         let unknown = |_| InvalidSchedule::TimeZone(time_zone.chars().take(100).collect());
         let zone = TimeZone::get(time_zone).map_err(unknown)?;
         let (expression, fields) =
-            parser::read(expression).map_err(|explained| InvalidSchedule::Expression {
+            parser::read(expression).map_err(|diagnosis| InvalidSchedule::Expression {
                 given: parser::cut(expression, GIVEN_MAX),
-                cause: explained.cause,
-                spelling: explained.spelling.map(Box::new),
+                cause: diagnosis.cause,
+                spelling: diagnosis.spelling.map(Box::new),
             })?;
         Ok(Self {
             source: Box::new(Source {
@@ -154,23 +146,23 @@ impl Cron {
         &self.zone
     }
 
-    /// The local times that it names after a moment, whether clocks ever show them or not.
+    /// The matching local times after an instant, including those that daylight saving time skips.
     pub(crate) fn local_times_after(&self, after: Time) -> impl Iterator<Item = DateTime> {
         let next = |local: &DateTime| self.fields.first_from(next_minute(*local)?);
         std::iter::successors(self.local(after), next).skip(1)
     }
 
-    /// The first expected ping that one at `settled` does not settle.
+    /// The first expected ping that a ping at `pinged_at` does not satisfy.
     #[must_use]
-    pub fn expected_after(&self, settled: Time) -> Option<Expected> {
-        let mut local = self.local(settled)?;
+    pub fn expected_after(&self, pinged_at: Time) -> Option<Expected> {
+        let mut local = self.local(pinged_at)?;
         loop {
             local = self.fields.first_from(next_minute(local)?)?;
             let Some(moments) = self.moments(local) else {
                 continue;
             };
             let opens = moments.first - self.early(local, moments);
-            if opens > settled {
+            if opens > pinged_at {
                 return Some(Expected {
                     opens,
                     at: moments.second,
@@ -179,39 +171,38 @@ impl Cron {
         }
     }
 
-    /// The first `count` times after `from` at which a ping is expected, for people who want to see
-    /// what an expression means.
+    /// The next `count` due times after `from`, for previews.
     #[must_use]
     pub fn times_after(&self, from: Time, count: usize) -> Vec<Time> {
-        // Windows open earlier than their times.
+        // Windows open before their due times.
         let first = self.expected_after(from - EARLY_MAX);
         let next = |expected: &Expected| self.expected_after(expected.at);
         let times = std::iter::successors(first, next).map(|expected| expected.at);
         times.filter(|at| *at > from).take(count).collect()
     }
 
-    /// How long before its time a ping settles it.
+    /// How early a ping can be for this due time.
     fn early(&self, local: DateTime, moments: Moments) -> Duration {
-        let reach = EARLY_MAX * 2;
-        // From the minute before the reach on, so that what lies just at its end is seen.
-        let from = self.local(moments.first - reach - Duration::from_secs(60));
-        let mut gap = reach;
+        let lookback = EARLY_MAX * 2;
+        // Start a minute earlier to include a match on the boundary.
+        let from = self.local(moments.first - lookback - Duration::from_secs(60));
+        let mut gap = lookback;
         let mut before = from.and_then(|from| self.fields.first_from(from));
         while let Some(at) = before.filter(|at| *at < local) {
-            if let Some(former) = self.moments(at) {
-                // Within a repeated hour both are told by their first passes.
-                let last = match former.second < moments.first {
-                    true => former.second,
-                    false => former.first,
+            if let Some(previous) = self.moments(at) {
+                // Within a repeated hour, compare the first occurrences.
+                let last = match previous.second < moments.first {
+                    true => previous.second,
+                    false => previous.first,
                 };
-                gap = reach.min(moments.first.since(last));
+                gap = lookback.min(moments.first.since(last));
             }
             before = next_minute(at).and_then(|from| self.fields.first_from(from));
         }
         gap / 2
     }
 
-    /// The moments at which clocks show a local time; `None`: none does.
+    /// The instants of a local time, or `None` if it is skipped.
     fn moments(&self, local: DateTime) -> Option<Moments> {
         let time = |offset: jiff::tz::Offset| {
             let stamp = offset.to_timestamp(local).ok()?;
@@ -233,7 +224,7 @@ impl Cron {
         }
     }
 
-    /// What clocks show.
+    /// Converts an instant to local time.
     fn local(&self, at: Time) -> Option<DateTime> {
         let stamp = jiff::Timestamp::from_millisecond(at.as_millis()).ok()?;
         Some(self.zone.to_datetime(stamp))

@@ -1,8 +1,8 @@
-//! Reading: what people write as cron expressions.
+//! Parses cron expressions.
 //!
-//! Five fields of numbers, names, `*`, lists, ranges and steps, as cron has them; beside them `L`
-//! and `15W` for days of the month, `5L` and `5#3` for weekdays, and names for common schedules. `?`
-//! is `*`, as in Quartz. A step may be longer than its field: then it names the first value alone.
+//! The five fields accept numbers, names, `*`, lists, ranges and steps. The extensions are `L` and
+//! `15W` for days of the month, `5L` and `5#3` for weekdays, `?` for `*` as in Quartz, and
+//! shortcuts such as `@daily`. A step larger than its field matches only the first value.
 
 use jiff::civil::date;
 use vigilmon_model::plural::counted;
@@ -10,7 +10,7 @@ use vigilmon_model::plural::counted;
 use super::diagnosis::{self, Explained};
 use super::fields::Fields;
 
-/// Names for expressions, as cron has them.
+/// The standard cron shortcuts.
 const NAMED: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
     ("@daily", "0 0 * * *"),
@@ -27,7 +27,7 @@ const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 /// Longest expression, in bytes.
 const EXPRESSION_MAX: usize = 500;
 
-/// So much of what was written is repeated, in characters.
+/// The maximum length of input quoted in an error, in characters.
 const SHOWN_MAX: usize = 40;
 
 /// One of the five fields.
@@ -35,7 +35,7 @@ struct Field {
     name: &'static str,
     min: u8,
     max: u8,
-    /// Names of values, the first for `min`.
+    /// The names of the values, starting at `min`.
     names: &'static [&'static str],
 }
 
@@ -46,8 +46,7 @@ const MONTH: Field = Field::of("month", 1, 12, &MONTHS);
 const WEEKDAY: Field = Field::of("day of the week", 0, 7, &WEEKDAYS);
 const NTH: Field = Field::of("number after `#`", 1, 5, &[]);
 
-/// The five fields as they are kept, and what they mean; or what is wrong, in one line, and how the
-/// same is said here.
+/// Parses an expression into its normalized text and fields, or diagnoses the error.
 pub(super) fn read(text: &str) -> Result<(String, Fields), Explained> {
     if text.len() > EXPRESSION_MAX {
         return Err(Explained {
@@ -59,7 +58,7 @@ pub(super) fn read(text: &str) -> Result<(String, Fields), Explained> {
     read_parts(&parts).map_err(|cause| diagnosis::explain(text, cause))
 }
 
-/// The same of words: five fields, or a name for them.
+/// Parses five fields or a shortcut, already split at whitespace.
 pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields), String> {
     let parts: Vec<&str> = parts.iter().map(AsRef::as_ref).collect();
     let parts: Vec<&str> = match parts.as_slice() {
@@ -86,7 +85,7 @@ pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields),
     };
     read_days(day, &mut fields)?;
     read_weekdays(weekday, &mut fields)?;
-    // Any day will do to begin with: what no date fits in forty years, none ever fits.
+    // The start date is arbitrary: an expression with no match in forty years never matches.
     let begin = date(2024, 1, 1).at(0, 0, 0, 0);
     if fields.first_from(begin).is_none() {
         return Err("it matches no date, so a ping would never be due".to_owned());
@@ -94,8 +93,7 @@ pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields),
     Ok((parts.join(" "), fields))
 }
 
-/// The fields with every range that runs backwards written as two, and the first value of every
-/// random one.
+/// Splits each reversed range in two, and replaces each random range with its first value.
 pub(super) fn with_plain_ranges(parts: &[&str]) -> Vec<String> {
     let fields = [MINUTE, HOUR, DAY, MONTH, WEEKDAY];
     let mut fields = fields.iter();
@@ -184,7 +182,7 @@ impl Field {
         items.try_fold(0, |set, item| Ok(set | self.item(item)?))
     }
 
-    /// `*`, `*/5`, `3`, `3-9`, `3-9/2` or `3/2`.
+    /// Parses `*`, `*/5`, `3`, `3-9`, `3-9/2` or `3/2` into a bit set.
     fn item(&self, item: &str) -> Result<u64, String> {
         let (range, step) = match item.split_once('/') {
             Some((range, step)) => (range, Some(self.step(step)?)),
@@ -198,7 +196,7 @@ impl Field {
                 (from, step.map_or(from, |_| self.whole_max().max(from)))
             }
         };
-        // FRI-SUN ends with the week.
+        // At the end of a range such as FRI-SUN, Sunday is 7.
         let to = match (self.max, to) {
             (7, 0) if from > 0 => 7,
             (_, to) => to,
@@ -214,7 +212,7 @@ impl Field {
         Ok(values.fold(0, |set, value| set | 1 << value))
     }
 
-    /// A range that runs backwards as people mean it: `22-6` as `22-23,0-6`.
+    /// Rewrites a reversed range (`22-6` as `22-23,0-6`) or a random one.
     fn forwards(&self, item: &str) -> Option<String> {
         if let Some((first, _)) = item.split_once('~') {
             let from = Some(first).filter(|first| !first.is_empty());
@@ -224,7 +222,7 @@ impl Field {
         let (first, last) = range.split_once('-')?;
         let (from, to) = (self.value(first).ok()?, self.value(last).ok()?);
         let max = self.whole_max();
-        // FRI-SUN ends with the week.
+        // FRI-SUN is not reversed.
         if from <= to || (self.max == 7 && to == 0) {
             return None;
         }
@@ -245,22 +243,22 @@ impl Field {
             true => spelled(from),
             false => format!("{}-{}", spelled(from), spelled(to)),
         };
-        // 7 is Sunday, with which the week begins.
+        // A range from 7 starts on Sunday, so it does not wrap.
         Some(match from > max {
             true => range(self.min, to),
             false => format!("{},{}", range(from, max), range(self.min, to)),
         })
     }
 
-    /// The last value of `*`; 7 is Sunday once more.
+    /// The last value of `*`. For weekdays, this excludes 7, the alias of Sunday.
     const fn whole_max(&self) -> u8 {
         if self.max == 7 { 6 } else { self.max }
     }
 
-    /// A step of any length: cron takes `*/60` and `*/90` for minutes, and so do people.
+    /// Parses a step of any size, because cron accepts `*/60` and `*/90` for minutes.
     fn step(&self, text: &str) -> Result<usize, String> {
         let is_number = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-        // One that no number holds is longer than every field.
+        // A step that overflows is larger than any field.
         let step = is_number.then(|| text.parse().unwrap_or(usize::MAX));
         step.filter(|step| *step > 0).ok_or_else(|| {
             format!(
@@ -307,18 +305,18 @@ impl Field {
     }
 }
 
-/// A number of plain digits.
+/// Parses an unsigned decimal number.
 fn number(text: &str) -> Option<u8> {
     let plain = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     plain.then(|| text.parse().ok())?
 }
 
-/// What was written, cut to a sensible length.
+/// Truncates input for an error message.
 pub(super) fn shown(text: &str) -> String {
     cut(text, SHOWN_MAX)
 }
 
-/// The same in one line of so many characters, with `…` where more follows.
+/// Truncates `text` to one line of `max` characters, and appends `…` if it was longer.
 pub(super) fn cut(text: &str, max: usize) -> String {
     let plain = |c: char| if c.is_control() { ' ' } else { c };
     let mut shown: String = text.chars().map(plain).take(max).collect();

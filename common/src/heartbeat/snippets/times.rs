@@ -1,10 +1,10 @@
-//! A schedule as schedulers other than ours write it.
+//! Converts a heartbeat's schedule to the syntax of other schedulers.
 
 use std::time::Duration;
 
 use super::{HeartbeatSpec, Schedule};
 
-/// Usual periods in seconds, the shortest first, and cron expressions that have them.
+/// Common intervals in seconds, shortest first, with their cron expressions.
 const USUAL: [(u64, &str); 22] = [
     (60, "* * * * *"),
     (120, "*/2 * * * *"),
@@ -29,34 +29,34 @@ const USUAL: [(u64, &str); 22] = [
     (31 * 86_400, "0 2 1 * *"),
     (366 * 86_400, "0 2 1 1 *"),
 ];
-/// A job that runs as often as it is expected would be late each time it takes a little longer:
-/// this part of the period, at least, is left to it.
+/// The job gets a margin of at least its interval divided by this. Otherwise, any slower run would
+/// be late.
 const SLACK: u64 = 50;
-/// GitHub's shortest period, in minutes.
+/// The minimum interval of GitHub Actions, in minutes.
 const GITHUB_EVERY: u8 = 5;
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
 const DAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// When a job should run so that its pings come in time.
+/// The schedule on which a job should run for its pings to be on time.
 pub(super) struct Times {
-    /// A cron expression, as the user gave it or often enough for their period; `None`: no cron
-    /// expression is that often.
+    /// The configured expression, or one that is frequent enough for the interval. `None` if the
+    /// interval is too short for cron.
     pub(super) cron: Option<String>,
-    /// The same as a crontab takes it; `None` where it has what cron does not know.
+    /// The expression in crontab syntax. `None` if it uses an unsupported extension.
     pub(super) crontab: Option<String>,
     time_zone: String,
     fields: Option<Fields>,
 }
 
-/// An expression that all schedulers read alike, once it is spelled as each of them likes it.
+/// A parsed expression that means the same to all schedulers, apart from syntax.
 struct Fields {
     minute: Vec<Item>,
     hour: Vec<Item>,
     day: Vec<Item>,
     month: Vec<Item>,
-    /// Days of the week from Sunday, 0; empty: all.
+    /// Sunday is 0. Empty means every day.
     weekdays: Vec<u8>,
 }
 
@@ -67,7 +67,7 @@ struct Item {
     from: u8,
     to: u8,
     step: u8,
-    /// Whether it ends with Sunday, written as 0 or by name.
+    /// Whether the range ends with Sunday, written as 0 or by name.
     ends_week: bool,
 }
 
@@ -75,7 +75,7 @@ impl Times {
     pub(super) fn of(spec: &HeartbeatSpec) -> Self {
         let (cron, time_zone) = match &spec.schedule {
             Schedule::Cron(cron) => (Some(cron.expression()), cron.time_zone()),
-            // A day of local time has 25 hours once a year, one of UTC never.
+            // Use UTC, because a local day has 25 hours once a year.
             Schedule::Every(every) => (usual(*every + spec.grace), "UTC"),
         };
         Self {
@@ -90,14 +90,14 @@ impl Times {
         &self.time_zone
     }
 
-    /// The expression as Kubernetes, GitHub and Celery read it: numbers only, Sunday is 0.
+    /// The expression for Kubernetes, GitHub and Celery: numbers only, with Sunday as 0.
     pub(super) fn portable(&self) -> Option<String> {
         let fields = self.fields.as_ref()?;
         Some(format!("{} {}", fields.first_four(), fields.numbers()))
     }
 
-    /// The expression as APScheduler reads it: it counts weekdays from Monday, so they go by name,
-    /// and wants both days to fit where cron wants either, so it does without such.
+    /// The expression for APScheduler, with weekday names because it counts from Monday. `None` if
+    /// both day fields are restricted, because it requires both to match where cron accepts either.
     pub(super) fn named(&self) -> Option<String> {
         let fields = self.fields.as_ref().filter(|fields| !fields.is_either())?;
         let names = fields.names(|name| name.to_owned());
@@ -105,7 +105,7 @@ impl Times {
         Some(format!("{} {names}", fields.first_four()))
     }
 
-    /// Lines of a systemd timer; it runs whenever one of them fits.
+    /// The `OnCalendar=` lines of a systemd timer, which fires when any of them matches.
     pub(super) fn calendar(&self) -> Option<String> {
         let Some(fields) = self.fields.as_ref() else {
             let calendar = last_or_nth_day(self.cron.as_deref()?)?;
@@ -133,7 +133,7 @@ impl Times {
         })
     }
 
-    /// Whether it is not more often than GitHub runs anything.
+    /// Whether the schedule respects GitHub's minimum interval.
     pub(super) fn is_for_github(&self) -> bool {
         let minutes = self.fields.iter().flat_map(|fields| &fields.minute);
         minutes
@@ -142,8 +142,8 @@ impl Times {
     }
 }
 
-/// An expression as cronie and Debian's cron take it. They know steps only of `*` and of ranges, and
-/// no range that ends with Sunday as 0; everything else stays as the user wrote it.
+/// Rewrites an expression for cronie and Debian's cron. They allow steps only on `*` and ranges,
+/// and no range that ends with Sunday as 0. Everything else is unchanged.
 fn crontab(cron: &str) -> Option<String> {
     let ranges: [(u8, u8, &[&str]); 5] = [
         (0, 59, &[]),
@@ -156,14 +156,14 @@ fn crontab(cron: &str) -> Option<String> {
         .split(' ')
         .zip(ranges)
         .map(|(text, (min, max, names))| {
-            let read = items(text, min, max, names)?;
-            let spelled = text.split(',').zip(read).map(|(text, item)| {
+            let parsed = items(text, min, max, names)?;
+            let spelled = text.split(',').zip(parsed).map(|(text, item)| {
                 let is_range = text.contains('-');
-                let is_as_cron = match text.contains('/') {
+                let is_supported = match text.contains('/') {
                     true => item.is_star || is_range,
                     false => true,
                 };
-                match is_as_cron && !item.ends_week {
+                match is_supported && !item.ends_week {
                     true => text.to_owned(),
                     false => item.cron(),
                 }
@@ -174,8 +174,8 @@ fn crontab(cron: &str) -> Option<String> {
     Some(fields?.join(" "))
 }
 
-/// The last day of a month, or its last or nth such weekday, which systemd knows as we do and cron does
-/// not: `L`, `5L` and `5#3`, where they are all that is said of days.
+/// Converts `L`, `5L` or `5#3` to systemd syntax, if it is the only restriction on days. Cron does
+/// not support these.
 fn last_or_nth_day(cron: &str) -> Option<String> {
     let parts: Vec<&str> = cron.split(' ').collect();
     let [minute, hour, day, month, weekday] = parts[..] else {
@@ -212,7 +212,7 @@ fn last_or_nth_day(cron: &str) -> Option<String> {
     ))
 }
 
-/// The longest usual period that leaves a job some time within `allowed`.
+/// The expression of the longest common interval that fits in `allowed` with a margin.
 fn usual(allowed: Duration) -> Option<&'static str> {
     let fits = |period: u64| period + period / SLACK <= allowed.as_secs();
     let usual = USUAL.iter().rev().find(|(period, _)| fits(*period));
@@ -226,43 +226,43 @@ impl Fields {
             return None;
         };
         let weekday = items(weekday, 0, 6, &DAYS)?;
-        let mut read = Self {
+        let mut parsed = Self {
             minute: items(minute, 0, 59, &[])?,
             hour: items(hour, 0, 23, &[])?,
             day: items(day, 1, 31, &[])?,
             month: items(month, 1, 12, &MONTHS)?,
             weekdays: (0..7).filter(|day| holds(&weekday, *day)).collect(),
         };
-        // Whether both days must fit or either, crons agree on only where one is a plain star.
+        // With a stepped `*`, cron implementations disagree on whether both day fields must match.
         let is_stepped = |items: &[Item]| items.iter().any(|item| item.is_star && item.step > 1);
-        if !read.is_any_day()
+        if !parsed.is_any_day()
             && !is_any(&weekday)
-            && (is_stepped(&read.day) || is_stepped(&weekday))
+            && (is_stepped(&parsed.day) || is_stepped(&weekday))
         {
             return None;
         }
         for items in [
-            &mut read.minute,
-            &mut read.hour,
-            &mut read.day,
-            &mut read.month,
+            &mut parsed.minute,
+            &mut parsed.hour,
+            &mut parsed.day,
+            &mut parsed.month,
         ] {
             items.iter_mut().for_each(Item::shorten);
         }
-        if read.weekdays.len() == 7 {
+        if parsed.weekdays.len() == 7 {
             if !is_any(&weekday) {
-                read.day = vec![Item::all(1, 31)];
+                parsed.day = vec![Item::all(1, 31)];
             }
-            read.weekdays.clear();
+            parsed.weekdays.clear();
         }
-        Some(read)
+        Some(parsed)
     }
 
     fn is_any_day(&self) -> bool {
         is_any(&self.day)
     }
 
-    /// Whether a day fits that is one of either sort.
+    /// Whether both day fields are restricted, so that either can match.
     fn is_either(&self) -> bool {
         !self.is_any_day() && !self.weekdays.is_empty()
     }
@@ -305,7 +305,7 @@ impl Item {
         }
     }
 
-    /// A step beyond the range names its first value alone, which not all schedulers take.
+    /// Reduces an item with an oversized step, which some schedulers reject, to its only value.
     fn shorten(&mut self) {
         if self.step > self.to - self.from {
             (self.is_star, self.to, self.step) = (false, self.from, 1);
@@ -341,7 +341,7 @@ fn is_any(items: &[Item]) -> bool {
     items.iter().any(|item| item.is_star && item.step == 1)
 }
 
-/// Whether a day of the week is among the items, where 7 is Sunday as 0 is.
+/// Whether the items include a weekday. Both 0 and 7 are Sunday.
 fn holds(items: &[Item], day: u8) -> bool {
     let fits = |item: &Item, day: u8| {
         (item.from..=item.to).contains(&day) && (day - item.from).is_multiple_of(item.step)
@@ -351,13 +351,13 @@ fn holds(items: &[Item], day: u8) -> bool {
         .any(|item| fits(item, day) || (day == 0 && !item.is_star && fits(item, 7)))
 }
 
-/// The items of a field; `None` where it has what only few schedulers know.
+/// Parses a field's items. `None` if it uses a non-portable extension.
 fn items(text: &str, min: u8, max: u8, names: &[&str]) -> Option<Vec<Item>> {
     let value = |text: &str| {
         let lower = text.to_ascii_lowercase();
         let named = names.iter().position(|name| *name == lower);
         match named {
-            Some(place) => u8::try_from(place).ok().map(|place| place + min),
+            Some(index) => u8::try_from(index).ok().map(|index| index + min),
             None => text.parse().ok(),
         }
     };
@@ -366,7 +366,7 @@ fn items(text: &str, min: u8, max: u8, names: &[&str]) -> Option<Vec<Item>> {
         let is_stepped = !step.is_empty();
         let step = if is_stepped {
             let is_number = step.bytes().all(|b| b.is_ascii_digit());
-            // One that does not fit is longer than every field.
+            // A step that overflows is larger than any field.
             is_number.then(|| step.parse().unwrap_or(u8::MAX))?
         } else {
             1
@@ -380,7 +380,7 @@ fn items(text: &str, min: u8, max: u8, names: &[&str]) -> Option<Vec<Item>> {
             }
             None => (value(base)?, value(base)?),
         };
-        // Friday to Sunday ends with the week.
+        // At the end of a range such as FRI-SUN, Sunday is 7.
         let ends_week = names.len() == DAYS.len() && to == 0 && from > 0;
         let to = if ends_week { 7 } else { to };
         Some(Item {

@@ -1,13 +1,12 @@
-//! What our own downtime and a clock that was set back do to deadlines.
+//! Adjusts deadlines for coordinator downtime and backward clock steps.
 //!
-//! A ping that could not come in is not held against a job. A short downtime moves the deadlines
-//! that it touches by its length: a ping that is tried again comes a little later. A long one in
-//! the span in which a ping was due makes its absence `unobserved`; a run that may have ended in it
-//! gets its whole time again. A deadline that was over before the downtime alarms as ever.
+//! A ping that could not be received must not cause an alert. A short downtime postpones the
+//! affected deadlines by its length, to allow for retries. A long one within a ping's window marks
+//! the miss as `unobserved`, and restarts the time limit of runs that may have ended in it. A
+//! deadline that expired before the downtime still alerts.
 //!
-//! Short ones add up until the next ping, yet not without end: one after another would silence a
-//! job for ever, and nobody would be told. Beyond [`MOVED_MAX`] a short one counts as a long one,
-//! and a miss that it excuses is listed.
+//! Short downtimes accumulate until the next ping. Beyond [`MOVED_MAX`], they count as long ones,
+//! whose misses are reported, so that repeated downtime cannot silently suppress alerts forever.
 
 use std::time::Duration;
 
@@ -32,7 +31,8 @@ impl HeartbeatState {
             return;
         }
         if self.missed_after().is_some_and(|d| d < downtime.from) {
-            // The former downtime's miss is due; what is awaited after it is what this one touches.
+            // First excuse the miss from the previous downtime. This downtime affects the next
+            // ping.
             self.excuse(effects);
         }
         let (Some(awaited), Some(deadline)) = (self.awaited(), self.deadline()) else {
@@ -47,7 +47,7 @@ impl HeartbeatState {
                 });
                 self.unsaved = true;
             } else if self.every().is_some() && downtime.touches(counted_from, deadline) {
-                // Of a period only so much has passed as really did.
+                // A forward clock step must not shorten the interval.
                 self.move_deadline(downtime.stepped, now.min(downtime.to), effects);
             }
         } else if downtime.touches(counted_from, deadline) {
@@ -89,7 +89,8 @@ impl HeartbeatState {
         self.refresh(now, effects);
     }
 
-    /// A run without a limit is spared, too: that no end came in says nothing.
+    /// Extends the runs that overlap the downtime. This includes runs without a limit, whose end
+    /// ping may also be lost.
     fn spare_runs(&mut self, downtime: Downtime) {
         let is_long = downtime.length() > DOWNTIME_SHORT_MAX;
         let max_run = self.heartbeat.spec.max_run;
@@ -110,8 +111,8 @@ impl HeartbeatState {
         }
     }
 
-    /// Everything that deadlines are counted from is as long ago as before, by the clock as it is
-    /// now. To be put before any ping that was read after the clock was set.
+    /// Shifts the timestamps after a backward clock step, preserving their ages. Must precede any
+    /// ping that was read after the step.
     pub(super) fn set_back(&mut self, by: Duration, now: Time) {
         let durable = &mut self.durable;
         let back = |at: &mut Time| *at = (*at - by).min(now);
@@ -122,7 +123,7 @@ impl HeartbeatState {
             back(since);
         }
         if let Some(ended) = &mut durable.incidents.last_ended_at {
-            // Else the next incident would begin ahead of the clock.
+            // Otherwise, the next incident would start in the future.
             back(ended);
         }
         for run in &mut durable.runs {
@@ -133,16 +134,16 @@ impl HeartbeatState {
             back(&mut downtime.from);
             back(&mut downtime.to);
         }
-        // What is ahead of the clock now would hide the pings to come, also after a restart.
+        // A future timestamp would make new pings look outdated, even after a restart.
         if let Some(ping) = &mut durable.last_ping {
             ping.at = ping.at.min(now);
         }
         durable.last_success = durable.last_success.map(|at| at.min(now));
         self.newest = self.newest.min(now);
         self.numbers = Numbers::default();
-        if let Some(said) = &mut self.durable.last_verdict {
-            // Runs that began after it still do.
-            *said = (*said - by).min(now);
+        if let Some(verdict_at) = &mut self.durable.last_verdict {
+            // Preserve the order relative to the starts of runs.
+            *verdict_at = (*verdict_at - by).min(now);
         }
         self.unsaved = true;
         self.expect();

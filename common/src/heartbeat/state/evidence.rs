@@ -1,4 +1,5 @@
-//! Evidence: what a decision rested on, the rule that made it, and what would have changed it.
+//! Builds the evidence for a heartbeat decision: the facts, the rule that applied, and what would
+//! have changed the outcome.
 
 use std::time::Duration;
 
@@ -12,13 +13,12 @@ use crate::heartbeat::interface::HeartbeatFacts;
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MAX, UNTRACKED};
 use crate::incident::{Evidence, TransitionKind};
 
-/// A decision, as far as its evidence words it differently.
+/// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decided<'a> {
     /// An incident opens.
     Opened(&'a Cause<'a>),
-    /// A ping says that the job is well.
+    /// A success ping arrived.
     Recovered {
-        /// When it came.
         at: Time,
     },
     ByHand,
@@ -26,40 +26,39 @@ pub(super) enum Decided<'a> {
     Removed,
 }
 
-/// An allowance below this is told to the second.
+/// Times include seconds if the allowed time for a ping is below this.
 const SECONDS_BELOW: Duration = Duration::from_secs(3600);
 
 impl HeartbeatState {
-    /// The evidence of a decision made now.
-    pub(super) fn evidence(&self, decided: &Decided<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.wording(decided, now);
+    pub(super) fn evidence(&self, decision: &Decided<'_>, now: Time) -> Evidence {
+        let (rule, otherwise) = self.wording(decision, now);
         Evidence {
             rule,
             policy: String::new(),
             required: 0,
             otherwise,
             regions: Vec::new(),
-            heartbeat: Some(self.facts(decided, now)),
+            heartbeat: Some(self.facts(decision, now)),
         }
     }
 
-    fn facts(&self, decided: &Decided<'_>, now: Time) -> HeartbeatFacts {
+    fn facts(&self, decision: &Decided<'_>, now: Time) -> HeartbeatFacts {
         let spec = &self.heartbeat.spec;
-        let due_at = match decided {
+        let due_at = match decision {
             Decided::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
             Decided::Opened(_) => None,
             Decided::Recovered { .. } | Decided::ByHand | Decided::Paused | Decided::Removed => {
                 self.missing_since()
             }
         };
-        let state = match decided {
+        let state = match decision {
             Decided::Opened(_) => HeartbeatStatus::Down,
             Decided::Recovered { .. } => HeartbeatStatus::Up,
             Decided::ByHand if self.durable.muted => HeartbeatStatus::Late,
             Decided::ByHand => HeartbeatStatus::Up,
             Decided::Paused | Decided::Removed => HeartbeatStatus::Paused,
         };
-        let until = match decided {
+        let until = match decision {
             Decided::Recovered { at } => *at,
             Decided::Opened(_) | Decided::ByHand | Decided::Paused | Decided::Removed => now,
         };
@@ -73,7 +72,7 @@ impl HeartbeatState {
         }
     }
 
-    /// When the ping was due whose absence opened the incident.
+    /// The due time of the missed ping that opened the incident.
     fn missing_since(&self) -> Option<Time> {
         let incident = self.durable.incidents.open.as_ref()?;
         let mut all = incident.transitions.iter();
@@ -81,8 +80,8 @@ impl HeartbeatState {
         opened.evidence.as_ref()?.heartbeat.as_ref()?.due_at
     }
 
-    fn wording(&self, decided: &Decided<'_>, now: Time) -> (String, String) {
-        match decided {
+    fn wording(&self, decision: &Decided<'_>, now: Time) -> (String, String) {
+        match decision {
             Decided::Opened(Cause::Missed) => self.missed(now),
             Decided::Opened(Cause::Failed(ping)) => (
                 format!(
@@ -99,8 +98,8 @@ impl HeartbeatState {
                     at(*limit, self.tells_seconds())
                 ),
             ),
-            Decided::Recovered { at: heard } => (
-                format!("success ping received at {}", at(*heard, true)),
+            Decided::Recovered { at: received_at } => (
+                format!("success ping received at {}", at(*received_at, true)),
                 "without this ping, or with a failure ping, the incident would have stayed open"
                     .to_owned(),
             ),
@@ -142,25 +141,25 @@ impl HeartbeatState {
                 )
             }
         };
-        let in_time = at(self.missed_after().unwrap_or(now), seconds);
-        let wanted = self.wanted();
+        let deadline = at(self.missed_after().unwrap_or(now), seconds);
+        let missing = self.wanted();
         (
             format!("{since}: expected {expected}{grace}"),
-            format!("{wanted} by {in_time} would have been on time"),
+            format!("{missing} by {deadline} would have been on time"),
         )
     }
 
-    /// Since when there is silence, as a reason says it; or that nothing but starts was heard.
+    /// The reason text for missing pings, or for runs that start but never finish.
     pub(super) fn silence(&self) -> String {
         let at = |time| at(time, self.tells_seconds());
         match (self.durable.last_ping, self.durable.last_verdict) {
             (Some(_), None) if self.only_begins() => {
                 "runs have started, but none has finished yet".to_owned()
             }
-            (Some(_), Some(said)) if self.only_begins() => {
+            (Some(_), Some(finished_at)) if self.only_begins() => {
                 format!(
                     "runs have started, but none has finished since {}",
-                    at(said)
+                    at(finished_at)
                 )
             }
             (Some(ping), _) => format!("{NO_PING} since {}", at(ping.at)),
@@ -168,7 +167,7 @@ impl HeartbeatState {
         }
     }
 
-    /// What is missing.
+    /// The type of ping that is missing, as a noun phrase.
     pub(super) fn wanted(&self) -> &'static str {
         if self.only_begins() {
             "a completion ping"
@@ -177,7 +176,7 @@ impl HeartbeatState {
         }
     }
 
-    /// Whether the newest sign of life is a start that did not count for what is awaited.
+    /// Whether the latest ping is a start that did not advance the deadline.
     fn only_begins(&self) -> bool {
         let (Some(ping), Some(anchor)) = (self.durable.last_ping, self.durable.anchor) else {
             return false;
@@ -185,7 +184,7 @@ impl HeartbeatState {
         ping.signal == Signal::Start && ping.at > anchor
     }
 
-    /// That a run takes too long, as a reason says it.
+    /// The reason text for an overrun.
     pub(super) fn overrun(&self, rid: Option<&str>) -> String {
         if rid == Some(UNTRACKED) {
             return format!(
@@ -198,11 +197,11 @@ impl HeartbeatState {
         format!("{run} did not finish within {}", duration::format(max_run))
     }
 
-    /// Whether seconds count, with so little time for a ping.
+    /// Whether the allowed time is short enough to show seconds.
     pub(super) fn tells_seconds(&self) -> bool {
         let spec = &self.heartbeat.spec;
-        let allowance = spec.grace + self.every().unwrap_or_default();
-        allowance < SECONDS_BELOW
+        let allowed_time = spec.grace + self.every().unwrap_or_default();
+        allowed_time < SECONDS_BELOW
     }
 }
 

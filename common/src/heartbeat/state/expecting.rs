@@ -1,13 +1,13 @@
-//! Expecting: which ping is due next, when its absence is told, and what a tick finds overdue.
+//! Calculates the next expected ping and its deadline, and fires expired deadlines.
 //!
-//! | schedule | due                                                | a miss is unobserved if downtime touches |
-//! |----------|----------------------------------------------------|------------------------------------------|
-//! | period   | anchor + every                                     | the second half of anchor … due + grace  |
-//! | cron     | the first time whose window opens after the anchor | opens … due + grace                      |
+//! | Schedule | Due time                                    | Window in which downtime excuses a miss |
+//! |----------|---------------------------------------------|-----------------------------------------|
+//! | interval | anchor + every                              | the second half of anchor … due + grace |
+//! | cron     | the first whose window opens after `anchor` | opens … due + grace                     |
 //!
-//! After an unobserved miss the end of that downtime stands for the anchor. While a run with a
-//! limit is open, its end is what is waited for: the deadline holds until the run ended or took too
-//! long. Where runs begin and none ends it holds no longer than the first of them might have.
+//! The anchor is usually the last ping. After an unobserved miss, the end of the downtime replaces
+//! it. An open run with a time limit suspends the deadline until it ends or overruns. Repeated
+//! starts cannot suspend it for longer than one run could.
 
 use std::time::Duration;
 
@@ -21,9 +21,8 @@ use crate::heartbeat::{HeartbeatStatus, Schedule};
 /// The ping that is expected next, or is overdue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Awaited {
-    /// From when on it may well come. Of a cron schedule: a ping from here on settles it.
+    /// The start of the ping's window. For a cron schedule, earlier pings do not count.
     pub(super) opens: Time,
-    /// When it is expected.
     pub(super) due: Time,
 }
 
@@ -47,17 +46,17 @@ impl HeartbeatState {
         Some(self.awaited).filter(|awaited| *awaited != Awaited::NEVER)
     }
 
-    /// Finds the ping that is expected next.
+    /// Recalculates the next expected ping.
     pub(super) fn expect(&mut self) {
         let durable = &self.durable;
         let awaited = durable.anchor.and_then(|anchor| {
-            let up_again = durable.unobserved.map_or(anchor, |miss| miss.downtime.to);
-            self.awaited_after(anchor.max(up_again))
+            let available_at = durable.unobserved.map_or(anchor, |miss| miss.downtime.to);
+            self.awaited_after(anchor.max(available_at))
         });
         self.awaited = awaited.unwrap_or(Awaited::NEVER);
     }
 
-    /// The ping that is expected after a time from which is counted.
+    /// The next expected ping, counted from `from`.
     pub(super) fn awaited_after(&self, from: Time) -> Option<Awaited> {
         match &self.heartbeat.spec.schedule {
             Schedule::Every(every) => Some(Awaited {
@@ -71,19 +70,19 @@ impl HeartbeatState {
         }
     }
 
-    /// What is awaited is another ping now: what moved the former one's deadline is void.
+    /// Advances to the next expected ping, and discards the previous one's downtime adjustments.
     pub(super) fn expect_anew(&mut self) {
         self.durable.moved = Duration::ZERO;
         self.durable.downtime = None;
         self.expect();
     }
 
-    /// Counts from now on where an edit was committed and what follows from it was not: a crash
-    /// came between, and the schedule may be another.
+    /// Restarts the schedule from `now` if a crash separated an edit from its state update, because
+    /// the schedule may have changed.
     pub(super) fn mend_edit(&mut self, now: Time) {
-        let (noted, version) = (self.durable.version, self.heartbeat.version);
+        let (recorded, version) = (self.durable.version, self.heartbeat.version);
         self.durable.version = version;
-        if noted == 0 || noted == version {
+        if recorded == 0 || recorded == version {
             return;
         }
         self.note_overruns(now);
@@ -92,13 +91,13 @@ impl HeartbeatState {
             self.durable.moved = Duration::ZERO;
             self.durable.downtime = None;
         } else {
-            // It was resumed.
+            // The heartbeat was resumed.
             self.durable.runs.clear();
         }
     }
 
-    /// An anchor where none was stored although alarms are armed, or none where they are not: a
-    /// heartbeat that alarms before its first ping has one from the moment it is made.
+    /// Ensures that there is an anchor exactly if alerts are armed. With `alarm_before_first_ping`,
+    /// it starts at the creation time.
     pub(super) fn mend_anchor(&mut self) {
         let heartbeat = &self.heartbeat;
         let durable = &mut self.durable;
@@ -114,20 +113,20 @@ impl HeartbeatState {
         }
     }
 
-    /// The last moment at which the awaited ping is in time.
+    /// The end of the expected ping's grace period.
     pub(super) fn deadline(&self) -> Option<Time> {
         let awaited = self.awaited()?;
         Some(awaited.due + self.heartbeat.spec.grace + self.durable.moved)
     }
 
-    /// After which moment the awaited ping is late.
+    /// The time after which the expected ping is late.
     pub(super) fn late_from(&self) -> Option<Time> {
         let awaited = self.awaited().filter(|_| !self.is_held())?;
         Some(awaited.due + self.durable.moved)
     }
 
-    /// After which moment the awaited ping is missed: its deadline, or while a run is waited for so
-    /// much later as a run may take. Only runs that begin and are given up get as far as that.
+    /// The time after which the expected ping is missed: its deadline, plus the run time limit
+    /// while a run is in progress. Only repeatedly abandoned runs reach the extended deadline.
     pub(super) fn missed_after(&self) -> Option<Time> {
         let running = self.durable.runs.iter().filter(|run| !run.overrun);
         let held = match (
@@ -140,19 +139,19 @@ impl HeartbeatState {
         Some(self.deadline()? + held)
     }
 
-    /// Whether the end of a run is waited for, which took no longer than it may so far.
+    /// Whether a run that is still within its time limit suspends the deadline.
     pub(super) fn is_held(&self) -> bool {
         let limited = self.heartbeat.spec.max_run.is_some();
         limited && self.durable.runs.iter().any(|run| !run.overrun)
     }
 
-    /// The last moment at which the end of a run is in time.
+    /// The time by which a run must end.
     pub(super) fn run_limit(&self, run: &OpenRun) -> Option<Time> {
         let max_run = self.heartbeat.spec.max_run?;
         Some(run.started + max_run + run.spared)
     }
 
-    /// The run that must end first, and by when.
+    /// The index and deadline of the run that must end first.
     fn first_limit(&self) -> Option<(usize, Time)> {
         self.heartbeat.spec.max_run?;
         let running = self.durable.runs.iter().enumerate();
@@ -162,14 +161,13 @@ impl HeartbeatState {
         limits.min_by_key(|(_, limit)| *limit)
     }
 
-    /// Whether anything may open an incident by the passing of time.
+    /// Whether an expired deadline can open an incident.
     pub(super) fn is_watched(&self) -> bool {
         let durable = &self.durable;
         durable.incidents.open.is_none() && !durable.muted && !self.heartbeat.paused
     }
 
-    /// After which moment something opens an incident, or a run is over its limit, unless a ping
-    /// comes.
+    /// The time after which an incident opens or a run exceeds its limit, unless a ping arrives.
     #[must_use]
     pub fn alarm_at(&self) -> Option<Time> {
         if !self.is_watched() {
@@ -182,7 +180,7 @@ impl HeartbeatState {
         }
     }
 
-    /// After which moment a tick changes something.
+    /// The time after which a tick has an effect.
     pub(super) fn next_due(&self) -> Time {
         let Some(alarm) = self.alarm_at() else {
             return Time::FAR_FUTURE;
@@ -199,12 +197,12 @@ impl HeartbeatState {
         if now <= self.wake {
             return;
         }
-        // At most one miss is excused by a downtime, then one alarms.
+        // A downtime excuses at most one miss, and the next opens an incident.
         while self.step(now, effects) {}
         self.refresh(now, effects);
     }
 
-    /// Takes one step that is due; `false` when none is.
+    /// Handles one expired deadline, or returns `false`.
     fn step(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
         if !self.is_watched() {
             return false;
@@ -230,7 +228,7 @@ impl HeartbeatState {
         true
     }
 
-    /// Lets the awaited ping go where we may have missed it ourselves; `false` where not.
+    /// Marks the missed ping as unobserved if coordinator downtime explains it, or returns `false`.
     pub(super) fn excuse(&mut self, effects: &mut Vec<Effect>) -> bool {
         let downtime = self.durable.downtime.filter(|it| self.counts_as_long(*it));
         let (Some(awaited), Some(downtime)) = (self.awaited(), downtime) else {
@@ -246,12 +244,12 @@ impl HeartbeatState {
         true
     }
 
-    /// Forgets a miss that we may have caused ourselves.
+    /// Clears the unobserved miss. Returns whether there was one.
     pub(super) fn forget_unobserved(&mut self, effects: &mut Vec<Effect>) -> bool {
-        let was = self.durable.unobserved.take().is_some();
-        if was {
+        let was_set = self.durable.unobserved.take().is_some();
+        if was_set {
             effects.push(Effect::Unobserved);
         }
-        was
+        was_set
     }
 }

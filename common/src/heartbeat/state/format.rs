@@ -1,4 +1,4 @@
-//! Words: times and spans as evidence and reasons write them.
+//! Formats times, durations and failures for evidence and reasons.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use vigilmon_model::time::Time;
 
 use crate::heartbeat::{Ping, Signal};
 
-/// With its date: `2026-11-25 10:00 UTC`; with seconds where they count.
+/// Formats a time as `2026-11-25 10:00 UTC`, optionally with non-zero seconds.
 pub(super) fn at(time: Time, seconds: bool) -> String {
     written(time, seconds, true)
 }
 
-/// As it is said now: without the date on the same day.
+/// Formats a time, omitting the date if it is today.
 pub(super) fn near(time: Time, seconds: bool, now: Time) -> String {
     let day = |time: Time| time.as_millis().div_euclid(86_400_000);
     written(time, seconds, day(time) != day(now))
@@ -23,16 +23,16 @@ fn written(time: Time, seconds: bool, date: bool) -> String {
         return time.to_rfc3339();
     };
     let seconds = seconds && time.as_millis().rem_euclid(60_000) >= 1_000;
-    let form = match (date, seconds) {
+    let pattern = match (date, seconds) {
         (true, true) => "%Y-%m-%d %H:%M:%S UTC",
         (true, false) => "%Y-%m-%d %H:%M UTC",
         (false, true) => "%H:%M:%S UTC",
         (false, false) => "%H:%M UTC",
     };
-    stamp.strftime(form).to_string()
+    stamp.strftime(pattern).to_string()
 }
 
-/// A span as people write it: to the second, or to the minute from an hour on.
+/// Formats a duration, truncated to seconds, or to minutes from one hour up.
 pub(super) fn span(span: Duration) -> String {
     let secs = span.as_secs();
     let whole = match secs {
@@ -42,16 +42,16 @@ pub(super) fn span(span: Duration) -> String {
     duration::format(Duration::from_secs(whole))
 }
 
-/// What a job said that failed: `exit code 3: disk full`.
+/// Describes a failure ping, such as `exit code 3: disk full`.
 pub(super) fn failure(ping: &Ping) -> String {
-    let how = match ping.signal {
+    let cause = match ping.signal {
         Signal::Exit(code) => format!("exit code {code}"),
         Signal::Success | Signal::Start | Signal::Fail | Signal::Log => {
             "the job reported a failure".to_owned()
         }
     };
     match &ping.message {
-        Some(message) => format!("{how}: {message}"),
-        None => how,
+        Some(message) => format!("{cause}: {message}"),
+        None => cause,
     }
 }

@@ -1,8 +1,7 @@
-//! Incidents of a heartbeat: what opens one, what ends it, and when it had begun.
+//! Opens and closes a heartbeat's incidents.
 //!
-//! At most one is open. It began when the missing ping was due, when the job said that it failed,
-//! or when a run had taken all its time; never before the previous one ended. It is over with the
-//! ping that says so.
+//! At most one is open. It starts at the missed ping's due time, the failure ping or the run's
+//! deadline, but never before the previous incident ended. It ends with a success ping.
 
 use vigilmon_model::identity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
@@ -17,15 +16,15 @@ use crate::incident::{Author, Incident, Resolution, Scope, Subject};
 /// Why an incident opens.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cause<'a> {
-    /// The awaited ping did not come.
+    /// The expected ping did not arrive.
     Missed,
-    /// The job said that it failed.
+    /// The job reported a failure.
     Failed(&'a Ping),
-    /// A run has not ended in its time.
+    /// A run exceeded its time limit.
     Overrun {
-        /// Its id, where the job gave one.
+        /// The run ID, if the job sent one.
         rid: Option<&'a str>,
-        /// When it should have.
+        /// The run's deadline.
         limit: Time,
     },
 }
@@ -52,7 +51,7 @@ impl HeartbeatState {
         );
         let opened = self.durable.incidents.begin(incident, Some(evidence), now);
         if let (Some(miss), Some(anchor)) = (&self.durable.unobserved, &mut self.durable.anchor) {
-            // What was missed now was counted from the end of that downtime.
+            // The missed deadline was calculated from the end of that downtime.
             *anchor = (*anchor).max(miss.downtime.to);
         }
         self.forget_unobserved(effects);
@@ -87,7 +86,7 @@ impl HeartbeatState {
         let evidence = Some(self.evidence(decided, now));
         let incidents = &mut self.durable.incidents;
         let closed = incidents.close(resolution, ended_at, author, evidence, now);
-        // It began ahead of a clock that was set back since.
+        // The clock may have been set back since the incident began.
         incidents.last_ended_at = incidents.last_ended_at.map(|at| at.min(now));
         effects.extend(closed.map(Effect::Transition));
     }

@@ -1,8 +1,7 @@
-//! By hand: acknowledging, commenting and closing an open incident.
+//! Manual actions: acknowledging, commenting on and resolving an open incident.
 //!
-//! A success closes an incident by itself, so one that is open has heard none since: closing is
-//! refused unless forced. Forced while the awaited ping is missing, it stays closed until the next
-//! sign of life: that the job is silent is known.
+//! A success ping resolves an incident automatically, so a manual resolution must be forced. If a
+//! ping is missing at that time, no incident opens until the next ping arrives.
 
 use vigilmon_model::time::Time;
 

@@ -1,12 +1,11 @@
-//! One heartbeat's deadlines, runs and open incident.
+//! The state machine for one heartbeat's deadlines, runs and open incident.
 //!
-//! What it knows follows from what is durable and from the pings stored since: a state made anew
-//! from both is the same as the one that was lost. What is expected next ([`Awaited`]) and when
-//! the next deadline is are kept beside it, so that a ping costs no more than a few comparisons
-//! and no memory.
+//! The state can be rebuilt exactly from the durable state and the pings stored since. The next
+//! [`ExpectedPing`] and deadline are cached, so that a ping costs a few comparisons and no
+//! allocation.
 //!
-//! A deadline fires only at a [`Input::Tick`] later than it. A ping never fires one: the caller
-//! puts a ping that was read in time before the tick, however late it comes.
+//! Only an [`Input::Tick`] after a deadline fires it, never a ping. The caller applies every ping
+//! that was read in time before the tick, however delayed its processing is.
 
 use std::time::Duration;
 
@@ -44,16 +43,16 @@ pub struct HeartbeatState {
     /// The ping that is expected next, or is overdue.
     awaited: Awaited,
     wake: Time,
-    /// The newest sign of life; what is older and comes later opens and closes nothing.
+    /// The time of the latest ping other than `log`, used to detect out-of-order pings.
     newest: Time,
     numbers: Numbers,
-    /// What is durable changed in a way that replaying pings does not bring back.
+    /// Whether the durable state has a change that replaying pings would not restore.
     unsaved: bool,
 }
 
 impl HeartbeatState {
-    /// Starts from what was stored. Pings stored since must be put next, in their order, then
-    /// [`Input::Downtime`] for the time in which we were down, then ticks.
+    /// Restores the stored state. The caller must then replay the pings stored since, in order,
+    /// then send [`Input::Downtime`] for the restart, and only then ticks.
     #[must_use]
     pub fn new(heartbeat: &Heartbeat, durable: Durable, epoch: Epoch, now: Time) -> Self {
         let newest = durable.last_ping.map_or(Time::EPOCH, |ping| ping.at);
@@ -73,10 +72,10 @@ impl HeartbeatState {
         state.durable.since.get_or_insert(heartbeat.created_at);
         state.expect();
         let (status, since) = state.standing(now);
-        let was_said = state.durable.since == Some(since);
-        // Late is what a tick finds, after the pings that were stored since.
-        let is_news = status == HeartbeatStatus::Late && !was_said;
-        state.status = if is_news {
+        let was_published = state.durable.since == Some(since);
+        // Only a tick may set Late, after the stored pings have been replayed.
+        let is_newly_late = status == HeartbeatStatus::Late && !was_published;
+        state.status = if is_newly_late {
             state.standing(since).0
         } else {
             status
@@ -85,9 +84,8 @@ impl HeartbeatState {
         state
     }
 
-    /// Notes that a numbered ping's body is about to be kept; returns the pings, by their numbers
-    /// in the store, whose bodies go for it: of the last ten pings bodies are kept. To be called
-    /// for every numbered ping, with a body or not, in the order of the numbers.
+    /// Registers a ping's body, and returns the sequence numbers of bodies that are no longer among
+    /// the last ten pings. Call it for every numbered ping in order, with or without a body.
     pub fn body_drops(&mut self, ping: &Ping) -> Vec<u64> {
         let bodies = &mut self.durable.bodies;
         let last = bodies.last().map_or(0, |body| body.seq);
@@ -102,19 +100,19 @@ impl HeartbeatState {
             });
         }
         let kept = u64::try_from(BODIES_KEPT).unwrap_or(u64::MAX);
-        let gone = bodies.partition_point(|body| body.n + kept <= ping.n);
-        bodies.drain(..gone).map(|body| body.seq).collect()
+        let expired = bodies.partition_point(|body| body.n + kept <= ping.n);
+        bodies.drain(..expired).map(|body| body.seq).collect()
     }
 
-    /// Notes that a body went for the bound on all bodies together.
+    /// Records that a body was evicted because of the total size limit.
     pub fn body_dropped(&mut self, seq: u64) {
         self.durable.bodies.retain(|body| body.seq != seq);
     }
 
-    /// Takes what happened; what must follow is pushed on `effects`.
+    /// Applies an input and appends the resulting effects.
     ///
     /// # Errors
-    /// An action is refused; nothing changed.
+    /// A manual action is rejected, and has no effect.
     pub fn on(
         &mut self,
         input: Input<'_>,
@@ -136,17 +134,16 @@ impl HeartbeatState {
         }
         self.wake = self.next_due();
         if std::mem::take(&mut self.unsaved) {
-            let said = effects[before..].iter();
-            // What a transition commits includes everything else that must last.
-            if !said.into_iter().any(|e| matches!(e, Effect::Transition(_))) {
+            let new_effects = effects[before..].iter();
+            // A transition's commit includes all other durable state.
+            if !new_effects.into_iter().any(|e| matches!(e, Effect::Transition(_))) {
                 effects.push(Effect::Save);
             }
         }
         Ok(())
     }
 
-    /// When the next deadline is; [`Input::Tick`] is wanted after it, when [`super::Deadlines`]
-    /// says. Reads one field.
+    /// The cached next deadline. [`super::Deadlines`] decides when to send its [`Input::Tick`].
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         (self.wake < Time::FAR_FUTURE).then_some(self.wake)
@@ -158,31 +155,31 @@ impl HeartbeatState {
         self.durable.incidents.open.as_ref()
     }
 
-    /// Takes over which channels were told of the last [`Effect::Transition`], so that later ones
-    /// carry it.
+    /// Records which channels were notified of the last [`Effect::Transition`], for later
+    /// transitions.
     pub fn complete(&mut self, committed: &Incident) {
         self.durable.incidents.complete(committed);
     }
 
-    /// What must last.
+    /// The state to persist.
     #[must_use]
     pub fn durable(&self) -> Durable {
         self.durable.clone()
     }
 
-    /// The bodies that are kept of its pings, oldest first.
+    /// The stored ping bodies, oldest first.
     #[must_use]
     pub fn bodies(&self) -> &[KeptBody] {
         &self.durable.bodies
     }
 
-    /// A miss that we may have caused ourselves, until the next sign of life.
+    /// A missed ping that coordinator downtime may explain. Cleared by the next ping.
     #[must_use]
     pub const fn unobserved(&self) -> Option<&Unobserved> {
         self.durable.unobserved.as_ref()
     }
 
-    /// How it stands, as far as lists sort and count by it.
+    /// The state that lists sort and count by.
     #[must_use]
     pub fn status_summary(&self) -> StatusSummary {
         StatusSummary {
@@ -199,7 +196,7 @@ impl HeartbeatState {
         &self.heartbeat
     }
 
-    /// The runs that are open, oldest first: their ids and when they began.
+    /// The IDs and start times of the open runs, oldest first.
     pub(super) fn running(&self) -> impl Iterator<Item = (Option<Box<str>>, Time)> {
         let runs = self.durable.runs.iter();
         runs.map(|run| (run.rid.clone(), run.started))
@@ -209,7 +206,7 @@ impl HeartbeatState {
         self.durable.early_ends.clone()
     }
 
-    /// When the newest sign of life came.
+    /// The time of the latest ping other than `log`.
     pub(super) const fn newest(&self) -> Time {
         self.newest
     }
@@ -218,7 +215,7 @@ impl HeartbeatState {
         self.durable.since.unwrap_or(self.heartbeat.created_at)
     }
 
-    /// How it stands at `now` by what is known, and since when.
+    /// The status at `now`, and when it began.
     fn standing(&self, now: Time) -> (HeartbeatStatus, Time) {
         let durable = &self.durable;
         if self.heartbeat.paused {
@@ -244,8 +241,8 @@ impl HeartbeatState {
         failure.is_some_and(|ping| ended_at > Some(ping.at) && durable.anchor <= Some(ping.at))
     }
 
-    /// Whether nothing was heard since it was made or resumed. A resumed one has stood so since
-    /// the very time from which its deadline is counted.
+    /// Whether no ping has arrived since creation or resumption. After a resumption, `since` equals
+    /// `anchor`.
     fn is_new(&self) -> bool {
         let durable = &self.durable;
         match (durable.last_ping, durable.anchor) {
@@ -255,7 +252,7 @@ impl HeartbeatState {
         }
     }
 
-    /// Brings the status up to date with what is known at `at`.
+    /// Updates the status as of `at`.
     fn refresh(&mut self, at: Time, effects: &mut Vec<Effect>) {
         let (status, since) = self.standing(at);
         self.set_status(status, since, effects);
@@ -264,7 +261,7 @@ impl HeartbeatState {
     fn set_status(&mut self, to: HeartbeatStatus, since: Time, effects: &mut Vec<Effect>) {
         if self.status == to {
             if to == HeartbeatStatus::Late {
-                // Another ping is late by now, or its time was moved.
+                // A different ping may be late now, or the due time may have moved.
                 self.durable.since = Some(since);
             }
             return;

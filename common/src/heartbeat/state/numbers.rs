@@ -1,16 +1,15 @@
-//! Numbers: which row each ping is stored in, where they come faster than rows are.
+//! Assigns record numbers to pings, and aggregates those above the rate limit.
 //!
-//! A second has [`STORED_A_SECOND`] rows of one ping each, and one more for each [`Kind`] that all
-//! further ones share. Seconds are those of the pings' own times and go forward only: a ping that
-//! was read earlier than others and comes later, since its body took long, is counted in the second
-//! that has begun. A start of ours begins a second anew.
+//! Each second has [`STORED_A_SECOND`] individual records, plus one shared record per [`Kind`]. The
+//! current second follows the pings' timestamps and never goes back, so a ping that a slow body
+//! delays counts in the current one. A restart resets the count.
 
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
 use crate::heartbeat::{Ping, STORED_A_SECOND, Signal};
 
-/// Pings of one kind may share a row.
+/// Only pings of the same type share a record.
 #[derive(Clone, Copy, Debug)]
 enum Kind {
     Success,
@@ -19,7 +18,6 @@ enum Kind {
     Log,
 }
 
-/// How many kinds there are.
 const KINDS: usize = 4;
 
 impl Kind {
@@ -33,14 +31,14 @@ impl Kind {
     }
 }
 
-/// A row that pings share; without a number while there is none.
+/// An aggregate record. `n` is 0 until it is first used.
 #[derive(Clone, Copy, Debug, Default)]
 struct Shared {
     n: u64,
     count: u32,
 }
 
-/// The rows of the present second.
+/// The records of the current second.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Numbers {
     /// Seconds since the Unix epoch.
@@ -50,8 +48,7 @@ pub(super) struct Numbers {
 }
 
 impl HeartbeatState {
-    /// Gives a ping that is about to be stored a row of its own; `false` where its second has none
-    /// left.
+    /// Assigns a ping its own record, or returns `false` if the rate limit is reached.
     pub(in crate::heartbeat) fn number(&mut self, ping: &mut Ping) -> bool {
         let second = u32::try_from(second(ping.at)).unwrap_or_default();
         if second > self.numbers.second {
@@ -68,7 +65,7 @@ impl HeartbeatState {
         true
     }
 
-    /// Gives a ping a row of its own however many were stored in its second.
+    /// Assigns a ping its own record, regardless of the rate limit.
     pub(in crate::heartbeat) fn number_anyway(&mut self, ping: &mut Ping) {
         self.durable.n += 1;
         self.durable.pings += 1;
@@ -76,8 +73,7 @@ impl HeartbeatState {
         ping.total = self.durable.pings;
     }
 
-    /// Counts a ping in the row that those of its kind share in this second. Whose run it was
-    /// about, and what came with it, is not kept.
+    /// Adds a ping to this second's shared record for its type, discarding its run ID and body.
     pub(in crate::heartbeat) fn share(&mut self, ping: &mut Ping) {
         let shared = self.numbers.shared.get_or_insert_default();
         let row = &mut shared[Kind::of(ping.signal) as usize];
@@ -96,7 +92,7 @@ impl HeartbeatState {
     }
 }
 
-/// The second that a time is in.
+/// Whole seconds since the Unix epoch.
 pub(in crate::heartbeat) fn second(at: Time) -> i64 {
     at.as_millis().div_euclid(1000)
 }

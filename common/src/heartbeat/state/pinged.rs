@@ -1,10 +1,9 @@
-//! Pings: what a sign of life settles, begins, ends, opens and closes.
+//! Applies a ping to a heartbeat's deadline, runs and incident.
 //!
-//! Any ping but `log` is a sign of life: it settles the time in whose window it falls, also when
-//! it says that the job failed. Of starts only one does, until the job says how it went: else one
-//! that dies in every run would stay up for ever. A failure opens an incident at once, a success
-//! closes whatever is open. One that is older than the newest that said either, since its body took
-//! longer, opens and closes nothing.
+//! Every ping except `log` satisfies the due time of its window, even a failure. Only one start
+//! does so until the job reports a result, or a job that always crashes would stay up forever. A
+//! failure opens an incident immediately, and a success resolves it. A result that arrives after a
+//! newer one, because of a slow body, does neither.
 
 use vigilmon_model::time::Time;
 
@@ -23,7 +22,7 @@ impl HeartbeatState {
         self.durable.n = self.durable.n.max(ping.n);
         self.durable.pings = self.durable.pings.max(ping.total);
         if ping.body_kept > 0 || !self.durable.bodies.is_empty() {
-            // Where the ping is replayed, it has not been noted yet.
+            // A replayed ping's body has not been registered yet.
             drop(self.body_drops(ping));
         }
         let is_open = self.durable.runs.iter().any(|run| run.rid == ping.rid);
@@ -31,18 +30,18 @@ impl HeartbeatState {
         {
             return;
         }
-        let is_news = ping.at >= self.newest;
-        // Before the run that it may begin holds what is awaited.
+        let is_newest = ping.at >= self.newest;
+        // Evaluate this before a new run can suspend the deadline.
         let was_late = self.late_from().is_some_and(|from| ping.at > from);
-        let settles = self.settles(ping);
-        let outlived = self.run_goes_on(ping, is_news);
-        let decides = self.note_verdict(ping);
+        let satisfies = self.settles(ping);
+        let earlier_runs = self.run_goes_on(ping, is_newest);
+        let is_latest_result = self.note_verdict(ping);
         if ping.signal.is_success() {
-            self.outlive(outlived, ping, decides);
+            self.outlive(earlier_runs, ping, is_latest_result);
         }
-        if !is_news {
-            // A newer `start` does not undo what the run before it said.
-            if decides && !self.heartbeat.paused {
+        if !is_newest {
+            // A newer `start` does not cancel the previous run's result.
+            if is_latest_result && !self.heartbeat.paused {
                 self.settle_overtaken(ping.at);
                 self.answer(ping, now, effects);
             }
@@ -55,16 +54,16 @@ impl HeartbeatState {
             self.durable.muted = false;
             let was_unobserved = self.forget_unobserved(effects);
             if !self.heartbeat.paused {
-                if !settles {
+                if !satisfies {
                     self.refresh(ping.at, effects);
                 } else {
                     self.settle(ping.at, was_unobserved);
-                    if decides || ping.signal == Signal::Start {
+                    if is_latest_result || ping.signal == Signal::Start {
                         self.answer(ping, now, effects);
                     }
                 }
                 if was_late && self.status == HeartbeatStatus::Up {
-                    // Also where no tick came between, as when pings are replayed.
+                    // Also covers lateness that no tick observed, as during a replay.
                     self.durable.since = Some(ping.at);
                 }
             }
@@ -72,60 +71,60 @@ impl HeartbeatState {
         self.wake = self.next_due();
     }
 
-    /// Notes what a ping says of how the job is; `true` if it is the newest that does.
+    /// Records a success or failure ping. Returns whether it is the newest result.
     fn note_verdict(&mut self, ping: &Ping) -> bool {
         let durable = &mut self.durable;
         if ping.signal.is_success() {
-            let former = durable.last_success;
-            durable.last_success = Some(former.map_or(ping.at, |at| at.max(ping.at)));
+            let previous = durable.last_success;
+            durable.last_success = Some(previous.map_or(ping.at, |at| at.max(ping.at)));
         }
-        let says_how = ping.signal.is_success() || ping.signal.is_failure();
-        let decides = says_how && durable.last_verdict.is_none_or(|at| ping.at >= at);
-        if decides {
+        let is_result = ping.signal.is_success() || ping.signal.is_failure();
+        let is_latest_result = is_result && durable.last_verdict.is_none_or(|at| ping.at >= at);
+        if is_latest_result {
             durable.last_verdict = Some(ping.at);
         }
-        decides
+        is_latest_result
     }
 
-    /// Whether a sign of life may count for what is awaited. A start does not while another one
-    /// that came since the job last said how it went is without its end: that run may be dead, and
-    /// this one die like it. An end that may be lost is no such.
+    /// Whether a ping can satisfy the deadline. A start cannot while another run since the last
+    /// result is unfinished, because the job may crash every time. Runs whose end ping may be lost
+    /// are exempt.
     fn settles(&self, ping: &Ping) -> bool {
         let durable = &self.durable;
         let is_awaited = durable.muted || durable.unobserved.is_some();
         if ping.signal != Signal::Start || is_awaited {
             return true;
         }
-        let said = durable.last_verdict.unwrap_or(Time::EPOCH);
-        let mut since = durable.runs.iter().filter(|run| run.started > said);
+        let result_at = durable.last_verdict.unwrap_or(Time::EPOCH);
+        let mut since = durable.runs.iter().filter(|run| run.started > result_at);
         since.all(|run| run.end_may_be_lost)
     }
 
-    /// Counts the next deadline from what a job said that a start has overtaken; that start counts
-    /// now as it would have after it.
-    fn settle_overtaken(&mut self, said: Time) {
+    /// Advances the deadline for a result that arrived after a newer start, as if both had arrived
+    /// in order.
+    fn settle_overtaken(&mut self, result_at: Time) {
         let mut starts = self.durable.runs.iter().map(|run| run.started);
-        let at = starts.find(|started| *started > said).unwrap_or(said);
+        let at = starts.find(|started| *started > result_at).unwrap_or(result_at);
         if self.durable.anchor.is_some_and(|anchor| at > anchor) {
             self.settle(at, false);
         }
     }
 
-    /// Counts the next deadline from a sign of life.
+    /// Calculates the next deadline from a ping at `at`.
     fn settle(&mut self, at: Time, was_unobserved: bool) {
         let anchor = self.durable.anchor.map_or(at, |anchor| anchor.max(at));
         self.durable.anchor = Some(anchor);
-        let is_settled = match self.awaited() {
-            // A cron time stays awaited until a ping falls in its window.
+        let is_satisfied = match self.awaited() {
+            // A cron due time remains pending until a ping falls in its window.
             Some(awaited) if self.every().is_none() => was_unobserved || anchor >= awaited.opens,
             _ => true,
         };
-        if is_settled {
+        if is_satisfied {
             self.expect_anew();
         }
     }
 
-    /// Opens, closes, and brings the status up to date.
+    /// Opens, updates or resolves the incident, and updates the status.
     fn answer(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
         if ping.signal.is_success() {
             if self.durable.incidents.open.is_some() {

@@ -1,16 +1,14 @@
-//! Runs: which begin, which end, and which are given up as never finished.
+//! Tracks the starts and ends of runs. A run is abandoned as never finished if:
 //!
-//! | given up                                                | when                            |
-//! |---------------------------------------------------------|---------------------------------|
-//! | the run that is open under the same run id              | another one begins              |
-//! | the oldest, unless it can still exceed its limit        | more than `RUNS_MAX` are open   |
-//! | one that is over its limit, or without a limit outdated | one that began later ended well |
-//! | one without a limit that the open incident speaks for   | such an end closes the incident |
+//! - another run starts with the same ID;
+//! - it is the oldest of more than `RUNS_MAX` open runs, and can no longer cause an alert;
+//! - it has overrun or is outdated, and a later run succeeds;
+//! - it has no time limit, and a later run resolves the incident that covers it.
 //!
-//! A run without a limit is outdated once a ping that is awaited from its beginning on would be
-//! missed. An incident speaks for the runs that began while it was open; one that a run opened
-//! which took too long, also for those before. So runs that died like it open no further ones: one
-//! that has a limit is waited for until then, since it may be well, and tells nothing after it.
+//! A run without a limit is outdated once a ping expected from its start would be missed. An
+//! incident covers the runs that began while it was open, and an overrun incident also covers
+//! earlier ones. Covered runs open no further incident. Those with a limit stay open until it
+//! expires, because they may still finish.
 
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
@@ -20,30 +18,30 @@ use crate::heartbeat::interface::OpenRun;
 use crate::heartbeat::{PINGS_KEPT, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX, UNTRACKED};
 
 impl HeartbeatState {
-    /// Begins or ends the run that a ping is about; returns how many of those that are open began
-    /// before the one that it ended.
-    pub(super) fn run_goes_on(&mut self, ping: &Ping, is_news: bool) -> usize {
+    /// Starts or ends the ping's run. Returns the number of open runs that began before the ended
+    /// one.
+    pub(super) fn run_goes_on(&mut self, ping: &Ping, is_newest: bool) -> usize {
         if ping.shared {
             return 0;
         }
         let durable = &mut self.durable;
         let known = durable.runs.iter().position(|run| run.rid == ping.rid);
         if ping.signal != Signal::Start {
-            // The end of a run before this one may have been overtaken by its start.
-            let is_its_end = |at: &usize| durable.runs[*at].started <= ping.at;
-            let Some(at) = known.filter(is_its_end) else {
+            // The previous run's end may arrive after this run's start.
+            let is_its_end = |index: &usize| durable.runs[*index].started <= ping.at;
+            let Some(index) = known.filter(is_its_end) else {
                 return 0;
             };
-            let run = durable.runs.remove(at);
+            let run = durable.runs.remove(index);
             durable.last_run = Some(ping.at.since(run.started));
-            return at;
+            return index;
         }
-        if !is_news {
-            // Its end may have been put before it.
+        if !is_newest {
+            // The run's end may already have been applied.
             return 0;
         }
-        if let Some(at) = known.or_else(|| self.evictable(ping.at)) {
-            self.give_up(at, ping);
+        if let Some(index) = known.or_else(|| self.evictable(ping.at)) {
+            self.give_up(index, ping);
         }
         let mut rid = ping.rid.clone();
         let runs = &self.durable.runs;
@@ -78,51 +76,51 @@ impl HeartbeatState {
         (durable.runs.len() >= RUNS_MAX && !can_alert).then_some(0)
     }
 
-    /// Gives up runs for which nobody waits any more, now that one which began after the first
-    /// `earlier` ended well. `decides`: it closes what is open.
-    pub(super) fn outlive(&mut self, earlier: usize, ping: &Ping, decides: bool) {
-        let incident = self.durable.incidents.open.as_ref().filter(|_| decides);
-        let spoken_for = incident.map(|incident| {
-            let of_a_run = incident.reason.code == ReasonCode::HeartbeatOverrun;
-            if of_a_run {
+    /// Abandons stale runs among the first `earlier`, after a later run has succeeded. `resolves`
+    /// is whether that success resolves the open incident.
+    pub(super) fn outlive(&mut self, earlier: usize, ping: &Ping, resolves: bool) {
+        let incident = self.durable.incidents.open.as_ref().filter(|_| resolves);
+        let covered_from = incident.map(|incident| {
+            let is_overrun = incident.reason.code == ReasonCode::HeartbeatOverrun;
+            if is_overrun {
                 Time::EPOCH
             } else {
                 incident.started_at
             }
         });
-        if spoken_for.is_some() {
+        if covered_from.is_some() {
             self.note_overruns(ping.at);
         }
-        for at in (0..earlier).rev() {
-            let run = &self.durable.runs[at];
-            let is_told = spoken_for.is_some_and(|from| run.started >= from);
+        for index in (0..earlier).rev() {
+            let run = &self.durable.runs[index];
+            let is_covered = covered_from.is_some_and(|from| run.started >= from);
             let is_limited = self.heartbeat.spec.max_run.is_some();
-            if run.overrun || is_told && !is_limited || self.is_outdated(run, ping.at) {
-                self.give_up(at, ping);
+            if run.overrun || is_covered && !is_limited || self.is_outdated(run, ping.at) {
+                self.give_up(index, ping);
             } else {
-                self.durable.runs[at].told |= is_told;
+                self.durable.runs[index].told |= is_covered;
             }
         }
     }
 
-    fn give_up(&mut self, at: usize, ping: &Ping) {
+    fn give_up(&mut self, index: usize, ping: &Ping) {
         let durable = &mut self.durable;
-        let run = durable.runs.remove(at);
+        let run = durable.runs.remove(index);
         durable.never_finished += 1;
         let kept = u64::try_from(PINGS_KEPT).unwrap_or(u64::MAX);
         durable.given_up.retain(|n| n + kept > ping.n);
         durable.given_up.push(run.n);
     }
 
-    /// Notes which runs are over their limits by now: that is known, and opens nothing any more.
+    /// Marks the runs that have exceeded their limit, so that they open no incident later.
     pub(super) fn note_overruns(&mut self, now: Time) {
-        for at in 0..self.durable.runs.len() {
-            let is_over = self.is_over_its_limit(&self.durable.runs[at], now);
-            self.durable.runs[at].overrun |= is_over;
+        for index in 0..self.durable.runs.len() {
+            let is_over = self.is_over_its_limit(&self.durable.runs[index], now);
+            self.durable.runs[index].overrun |= is_over;
         }
     }
 
-    /// Whether a run took longer than it may, whatever was noted.
+    /// Whether a run has exceeded its limit, regardless of its `overrun` flag.
     pub(super) fn is_over_its_limit(&self, run: &OpenRun, now: Time) -> bool {
         self.run_limit(run).is_some_and(|limit| now > limit)
     }

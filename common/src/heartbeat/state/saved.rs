@@ -1,13 +1,12 @@
-//! Saved: what an edit, a pause, a resumption or a removal does to deadlines and the incident.
+//! Applies an edit, pause, resumption or removal to a heartbeat's deadlines and incident.
 //!
-//! Pausing and removing close what is open, and say so. Resuming, and another schedule, count
-//! anew from that moment, where alarms are armed: once it was ever pinged, or where silence alarms
-//! before that. An open incident stays open over another schedule: nobody has heard that the job is
-//! well.
+//! Pausing or removing closes the open incident. Resuming or changing the schedule restarts the
+//! deadline if alerts are armed, that is, after the first ping or with `alarm_before_first_ping`. A
+//! schedule change leaves an incident open, because the job has not reported success.
 //!
-//! Another limit of runs alarms nobody by itself. A run under way whose end is not waited for any
-//! more goes by the schedule, from its start or the last ping; where that is over already, it counts
-//! anew from the edit.
+//! Changing the run time limit never alerts by itself. If an open run no longer suspends the
+//! deadline, the schedule applies from its start or the last ping, or from the edit if that
+//! deadline has passed.
 
 use std::time::Duration;
 
@@ -22,16 +21,16 @@ use crate::incident::{Author, Resolution};
 impl HeartbeatState {
     pub(super) fn saved(&mut self, heartbeat: &Heartbeat, now: Time, effects: &mut Vec<Effect>) {
         let was_held = self.is_held();
-        let former = std::mem::replace(&mut self.heartbeat, heartbeat.clone());
+        let previous = std::mem::replace(&mut self.heartbeat, heartbeat.clone());
         self.unsaved |= self.durable.version != heartbeat.version;
         self.durable.version = heartbeat.version;
         self.unsaved |= self.update_subject();
-        let another_schedule = former.spec.schedule != heartbeat.spec.schedule;
-        match (former.paused, heartbeat.paused) {
+        let schedule_changed = previous.spec.schedule != heartbeat.spec.schedule;
+        match (previous.paused, heartbeat.paused) {
             (_, true) => self.suspend(Resolution::Paused, &Decided::Paused, now, effects),
             (true, false) => self.resume(now, effects),
-            (false, false) if another_schedule => self.count_anew(now, effects),
-            (false, false) => self.adjust(&former, was_held, now, effects),
+            (false, false) if schedule_changed => self.count_anew(now, effects),
+            (false, false) => self.adjust(&previous, was_held, now, effects),
         }
     }
 
@@ -42,12 +41,12 @@ impl HeartbeatState {
     fn suspend(
         &mut self,
         resolution: Resolution,
-        decided: &Decided<'_>,
+        decision: &Decided<'_>,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
         let author = Author::default();
-        self.close(resolution, now, author, decided, now, effects);
+        self.close(resolution, now, author, decision, now, effects);
         let durable = &mut self.durable;
         let changes = durable.anchor.is_some() || !durable.runs.is_empty() || durable.muted;
         durable.anchor = None;
@@ -73,16 +72,16 @@ impl HeartbeatState {
         match self.status {
             HeartbeatStatus::New => self.durable.since = Some(from),
             HeartbeatStatus::Late => {
-                let heard = self.durable.last_ping.map_or(now, |ping| ping.at);
+                let last_ping_at = self.durable.last_ping.map_or(now, |ping| ping.at);
                 let (status, _) = self.standing(now);
-                self.set_status(status, heard.min(now), effects);
+                self.set_status(status, last_ping_at.min(now), effects);
             }
             HeartbeatStatus::Up | HeartbeatStatus::Down | HeartbeatStatus::Paused => {}
         }
     }
 
-    /// Counts from now on, where alarms are armed; later than the newest sign of life by the least
-    /// there is, so that both are told apart.
+    /// Restarts the deadline from `now` if alerts are armed. Adds 1 ms if needed to distinguish the
+    /// anchor from the last ping.
     fn arm(&mut self, now: Time, effects: &mut Vec<Effect>) -> Time {
         let last = self.durable.last_ping.map(|ping| ping.at);
         let from = match last {
@@ -98,17 +97,17 @@ impl HeartbeatState {
         from
     }
 
-    /// Takes over an edit that left the schedule as it was.
-    fn adjust(&mut self, former: &Heartbeat, was_held: bool, now: Time, effects: &mut Vec<Effect>) {
+    /// Applies an edit that does not change the schedule.
+    fn adjust(&mut self, previous: &Heartbeat, was_held: bool, now: Time, effects: &mut Vec<Effect>) {
         let spec = &self.heartbeat.spec;
-        if former.spec.alarm_before_first_ping != spec.alarm_before_first_ping
+        if previous.spec.alarm_before_first_ping != spec.alarm_before_first_ping
             && self.durable.last_ping.is_none()
         {
             self.arm(now, effects);
         }
-        if former.spec.max_run != self.heartbeat.spec.max_run {
-            // A run that is over the new limit already is known; the edit is not what it does. With
-            // an incident open it stays known.
+        if previous.spec.max_run != self.heartbeat.spec.max_run {
+            // A run that already exceeds the new limit must not alert because of the edit. During
+            // an incident, existing overrun flags are kept.
             if self.durable.incidents.open.is_none() {
                 self.durable
                     .runs
@@ -119,8 +118,8 @@ impl HeartbeatState {
             self.unsaved |= !self.durable.runs.is_empty();
         }
         self.expect();
-        let is_over = self.is_watched() && self.missed_after().is_some_and(|missed| now > missed);
-        if was_held && is_over {
+        let is_overdue = self.is_watched() && self.missed_after().is_some_and(|missed| now > missed);
+        if was_held && is_overdue {
             self.arm(now, effects);
         }
         if self.status == HeartbeatStatus::Late {

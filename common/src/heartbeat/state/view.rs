@@ -1,4 +1,4 @@
-//! View: how a heartbeat stands, for people, with the reason in one line.
+//! Builds a read-only view of a heartbeat's state, with a one-line reason.
 
 use vigilmon_model::time::Time;
 
@@ -8,7 +8,7 @@ use crate::heartbeat::interface::{OpenRun, View};
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule};
 
 impl HeartbeatState {
-    /// How it stands, for people.
+    /// The heartbeat's current state, for display.
     #[must_use]
     pub fn view(&self, now: Time) -> View {
         let durable = &self.durable;
@@ -30,7 +30,7 @@ impl HeartbeatState {
         }
     }
 
-    /// While an incident is open nothing else tells which runs are over their limits.
+    /// The open runs with current `overrun` flags, which ticks do not update during an incident.
     fn shown_runs(&self, now: Time) -> Vec<OpenRun> {
         let mut runs = self.durable.runs.clone();
         for run in &mut runs {

@@ -1,4 +1,4 @@
-//! Operator actions, edits, pauses, removal, and what decisions say of themselves.
+//! Tests manual actions, edits, pauses, removal and evidence.
 
 use super::*;
 use HeartbeatStatus::{Down, Late, New, Up};

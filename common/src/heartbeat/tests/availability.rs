@@ -1,4 +1,4 @@
-//! Own downtime is found by two clocks, and by what the servers say.
+//! Tests the detection of coordinator downtime from the clocks and the intake state.
 
 use Intake::{Closed, Full, Open};
 

@@ -1,4 +1,4 @@
-//! A ping in time, a ping too late, none: what everybody expects of a heartbeat.
+//! Tests timely, late and missing pings.
 
 use super::*;
 use HeartbeatStatus::{Down, Late, New, Paused, Up};

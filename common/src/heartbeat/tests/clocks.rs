@@ -1,4 +1,4 @@
-//! Short downtimes without end, and incidents around a clock that is set back.
+//! Tests repeated short downtimes, and incidents across backward clock steps.
 
 use super::*;
 use HeartbeatStatus::{Down, Up};

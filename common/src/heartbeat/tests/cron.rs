@@ -1,4 +1,4 @@
-//! What cron expressions mean, told from the days on which they are due.
+//! Tests the due times of cron expressions, and the diagnosis of invalid ones.
 
 use proptest::prelude::*;
 

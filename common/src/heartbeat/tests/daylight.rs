@@ -1,5 +1,5 @@
-//! Changes of the clocks, and what runners of jobs make of them: none of their ways is an alarm,
-//! and a silent job is noticed through all of them.
+//! Tests daylight saving time: no scheduler's behavior causes a false alert, and a stopped job is
+//! still detected.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;

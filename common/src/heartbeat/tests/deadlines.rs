@@ -1,4 +1,4 @@
-//! A deadline fires a second after it was found to be over.
+//! Tests that a deadline fires one second after its expiry is detected.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Our own downtime: never held against a job, and never an excuse for what it did not hide.
+//! Tests that coordinator downtime neither causes false alerts nor excuses unrelated misses.
 
 use super::*;
 use HeartbeatStatus::{Down, Late, Up};

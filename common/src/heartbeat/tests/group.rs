@@ -1,4 +1,4 @@
-//! Pings that come faster than they are stored one by one.
+//! Tests the aggregation of pings above the rate limit.
 
 use proptest::prelude::*;
 

@@ -1,5 +1,5 @@
-//! A small world around one heartbeat: a virtual clock that stops at every deadline, a job that
-//! pings, a coordinator that is down now and then, and what must hold after every input.
+//! The test fixture for one heartbeat: a virtual clock that stops at every deadline, simulated
+//! pings and coordinator downtime, and invariant checks after every input.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Bodies, marks and slugs.
+//! Tests body retention, run marks, slugs and memory use.
 
 use super::*;
 

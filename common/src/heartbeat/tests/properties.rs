@@ -1,5 +1,4 @@
-//! Properties of any history: no job that pinged in time is alarmed, no silent one is not, and a
-//! crash changes nothing.
+//! Property tests: timely pings never alert, missed pings always do, and a crash changes nothing.
 
 use proptest::prelude::*;
 

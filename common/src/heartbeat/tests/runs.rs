@@ -1,4 +1,4 @@
-//! Runs: what start, success, fail, exit codes and log say, and what takes too long.
+//! Tests ping signals, run tracking and run time limits.
 
 use super::*;
 use HeartbeatStatus::{Down, New, Up};

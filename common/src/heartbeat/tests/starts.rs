@@ -1,5 +1,5 @@
-//! Starts: a job that begins and never ends is noticed, whatever its run ids, and one that is well
-//! is not alarmed for a run of it that died.
+//! Tests that a job that starts but never finishes is detected, whatever its run IDs, and that one
+//! crashed run of a healthy job does not alert.
 
 use proptest::prelude::*;
 

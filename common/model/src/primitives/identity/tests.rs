@@ -1,4 +1,4 @@
-//! Golden values: computed apart from this code (Python's hashlib), pinned for ever.
+//! Golden values, computed independently with Python's hashlib. They must never change.
 
 use super::*;
 

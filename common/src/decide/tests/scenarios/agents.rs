@@ -1,4 +1,4 @@
-//! The agents of a scenario, the ways between them and the coordinator, and what befalls both.
+//! Simulates a scenario's agents, their connections to the coordinator, and the faults of both.
 
 use super::*;
 

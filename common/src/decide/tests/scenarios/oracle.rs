@@ -1,7 +1,8 @@
-//! The oracle: judges openings from the results alone, by another way than the machine does.
+//! A test oracle that validates each opened incident against the raw results.
 //!
-//! It keeps every live result, and asks for what any opening must be able to show; it knows
-//! nothing of rounds, regions or voters. Incidents must follow each other, each with an id of its own.
+//! It keeps every live result and checks the necessary conditions for an incident, without using
+//! the state machine's rounds, regions or voters. Incidents must not overlap, and must have unique
+//! IDs.
 
 use vigilmon_model::id::IncidentId;
 
