@@ -21,7 +21,7 @@ struct AckPage<'a> {
     incident: &'a Incident,
     what: &'a str,
     started: HtmlTime,
-    is_taken: bool,
+    is_acknowledged: bool,
 }
 
 fn invalid_link(error: InvalidLink) -> Response {
@@ -56,20 +56,20 @@ pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>)
 
 async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, InvalidLink> {
     let link = pages.ack_links.verify(token)?;
-    if is_taken(link.incident()) {
+    if is_acknowledged(link.incident()) {
         return Ok(render_page(pages, link.incident()));
     }
     Ok(match pages.ack_links.acknowledge(link).await {
         Ok(incident) => render_page(pages, &incident),
         // It may have been resolved or acknowledged in the meantime.
         Err(error) => match pages.ack_links.verify(token)?.incident() {
-            incident if is_taken(incident) => render_page(pages, incident),
+            incident if is_acknowledged(incident) => render_page(pages, incident),
             _ => PageError::from(error).into_response(),
         },
     })
 }
 
-fn is_taken(incident: &Incident) -> bool {
+fn is_acknowledged(incident: &Incident) -> bool {
     incident.status == IncidentStatus::Acknowledged
 }
 
@@ -83,7 +83,7 @@ fn render_page(pages: &Pages, incident: &Incident) -> Response {
             Subject::System(facts) => &facts.summary,
         },
         started: HtmlTime::at(incident.started_at),
-        is_taken: is_taken(incident),
+        is_acknowledged: is_acknowledged(incident),
     };
     match page.render() {
         Ok(page) => Html(page).into_response(),

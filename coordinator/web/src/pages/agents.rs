@@ -113,7 +113,7 @@ impl AgentToken {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: RenderMode,
+    render_mode: RenderMode,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, HERE, "Agents");
     let mut tokens = match Admin::try_from(&ctx) {
@@ -146,7 +146,7 @@ pub(super) async fn page(
         unused_tokens: tokens,
         unlisted_tokens,
     };
-    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// A region ID that is probably free. Region IDs are unique across projects.

@@ -53,7 +53,7 @@ struct Secret {
 
 /// A time in relative and absolute form.
 struct Moment {
-    away: HtmlTime,
+    relative: HtmlTime,
     exact: HtmlTime,
 }
 
@@ -102,10 +102,10 @@ struct HeartbeatPage {
     former_until: Option<HtmlTime>,
     /// The number of pings ever received.
     total: u64,
-    drawn: Bars,
+    chart: Bars,
     pings: Vec<PingRow>,
     /// The number of retained pings.
-    kept: usize,
+    stored_count: usize,
     incidents: Vec<IncidentRow>,
 }
 
@@ -119,7 +119,7 @@ impl HeartbeatPage {
 pub(super) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
     Query(query): Query<PageQuery>,
 ) -> PageResult {
@@ -140,7 +140,7 @@ pub(super) async fn page(
         dependencies: Dependencies::of(&ctx, heartbeat.id),
         ..build_page(frame, &heartbeat, secret, data, now)
     };
-    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 struct PageData {
@@ -245,8 +245,8 @@ fn build_page(
         secret,
         former_until: former_until.map(HtmlTime::at),
         total: view.pings,
-        drawn: pings::bar_chart(&data.pings, &marks, &view.runs),
-        kept: data.pings.len(),
+        chart: pings::bar_chart(&data.pings, &marks, &view.runs),
+        stored_count: data.pings.len(),
         pings: rows.collect(),
         incidents: data.incidents,
     }
@@ -255,14 +255,14 @@ fn build_page(
 impl Moment {
     const fn until(at: Time) -> Self {
         Self {
-            away: HtmlTime::until(at),
+            relative: HtmlTime::until(at),
             exact: HtmlTime::at(at),
         }
     }
 
     const fn ago(at: Time) -> Self {
         Self {
-            away: HtmlTime::ago(at),
+            relative: HtmlTime::ago(at),
             ..Self::until(at)
         }
     }

@@ -124,7 +124,7 @@ struct HeartbeatsPage {
     frame: Frame,
     silences: Silences,
     verdict: (&'static str, String),
-    around: ListControls,
+    list_controls: ListControls,
     rows: Vec<Row>,
 }
 
@@ -140,15 +140,15 @@ pub(super) async fn page(
     let ids = selected.ids.clone();
     let views = ctx.heartbeat_views(Some(ids)).await?;
     let uptimes = ctx.uptime_lately(&selected.ids);
-    let around = ListControls::new(&filter, &selected);
+    let list_controls = ListControls::new(&filter, &selected);
     let page = HeartbeatsPage {
         silences: Silences::active(&ctx, None),
         verdict: verdict(
             &selected.counts,
-            around.exist,
-            &listed("heartbeat", &around),
+            list_controls.unfiltered_count,
+            &listed("heartbeat", &list_controls),
         ),
-        around,
+        list_controls,
         rows: rows(&ctx.resources(), &views, &uptimes, &selected.ids),
         frame,
     };
@@ -184,14 +184,18 @@ fn search_texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
 }
 
 /// The overall status and the page's headline.
-pub(super) fn verdict(counts: &[usize], exist: usize, what: &str) -> (&'static str, String) {
+pub(super) fn verdict(
+    counts: &[usize],
+    unfiltered_count: usize,
+    what: &str,
+) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| count_phrase(count, total, what);
     let [down, late, new, up, _] = counts else {
         return ("unknown", String::new());
     };
     match () {
-        () if exist == 0 => ("unknown", "No heartbeats configured".to_owned()),
+        () if unfiltered_count == 0 => ("unknown", "No heartbeats configured".to_owned()),
         () if total == 0 => ("unknown", "No matching heartbeats".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
         () if *late > 0 => ("late", format!("{} late", of(*late))),
@@ -248,16 +252,16 @@ mod tests {
 
     #[test]
     fn the_headline_reports_the_worst_status() {
-        let said = |counts: Counts| verdict(&counts, counts.iter().sum(), "heartbeat").1;
-        assert_eq!(said([1, 2, 0, 9, 0]), "1 of 12 heartbeats is down");
-        assert_eq!(said([0, 2, 0, 0, 0]), "All heartbeats are late");
+        let headline_for = |counts: Counts| verdict(&counts, counts.iter().sum(), "heartbeat").1;
+        assert_eq!(headline_for([1, 2, 0, 9, 0]), "1 of 12 heartbeats is down");
+        assert_eq!(headline_for([0, 2, 0, 0, 0]), "All heartbeats are late");
         assert_eq!(
-            said([0, 0, 1, 0, 0]),
+            headline_for([0, 0, 1, 0, 0]),
             "The heartbeat is waiting for a first ping"
         );
-        assert_eq!(said([0, 0, 1, 1, 0]), "1 of 2 heartbeats is up");
-        assert_eq!(said([0, 0, 0, 0, 1]), "The heartbeat is paused");
-        assert_eq!(said([0; 5]), "No heartbeats configured");
+        assert_eq!(headline_for([0, 0, 1, 1, 0]), "1 of 2 heartbeats is up");
+        assert_eq!(headline_for([0, 0, 0, 0, 1]), "The heartbeat is paused");
+        assert_eq!(headline_for([0; 5]), "No heartbeats configured");
         assert_eq!(verdict(&[0; 5], 3, "heartbeat").1, "No matching heartbeats");
     }
 

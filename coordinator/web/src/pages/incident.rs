@@ -66,7 +66,7 @@ struct VoteRow {
     vote: &'static str,
     name: String,
     confirmed: bool,
-    said: Vec<String>,
+    vote_details: Vec<String>,
 }
 
 struct Delivery {
@@ -85,7 +85,7 @@ struct IncidentPage {
     id: String,
     what: String,
     /// Whether the subject is a heartbeat.
-    of_heartbeat: bool,
+    is_heartbeat: bool,
     /// The path of the monitor's page, unless it was deleted.
     monitor: Option<String>,
     target: String,
@@ -97,11 +97,11 @@ struct IncidentPage {
     regions: String,
     started: HtmlTime,
     ended: Option<HtmlTime>,
-    lasted: String,
+    duration: String,
     up_for: Option<String>,
     up_in_between: Option<String>,
     resolution: &'static str,
-    taken_by: String,
+    acknowledged_by: String,
     /// The silences that hold the incident's notifications, and when each ends.
     silences: Vec<(String, HtmlTime)>,
     affected: Vec<String>,
@@ -160,7 +160,7 @@ fn build_page(
         frame,
         id: incident.id.to_string(),
         what: what(incident),
-        of_heartbeat: is_heartbeat_incident(incident),
+        is_heartbeat: is_heartbeat_incident(incident),
         monitor,
         target,
         status: incident.status.as_str(),
@@ -171,14 +171,14 @@ fn build_page(
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),
         ended: incident.ended_at.map(HtmlTime::at),
-        lasted: span(incident, now),
+        duration: span(incident, now),
         up_for: incident
             .up_since()
             .map(|since| format_duration(now.since(since))),
         up_in_between: incident.up_duration().map(format_duration),
         resolution: incident.resolution.map_or("", |why| why.as_str()),
         silences: silences(incident, routing, now),
-        taken_by: incident.acknowledged_by.clone().unwrap_or_default(),
+        acknowledged_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
         outages,
         annotations: match &incident.subject {
@@ -257,7 +257,7 @@ fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
         vote: vote(region.standing),
         name: directory.display_name(&region.region),
         confirmed: region.confirmed,
-        said: said(region, directory),
+        vote_details: vote_details(region, directory),
     };
     EvidenceView {
         rule: evidence.rule.clone(),
@@ -281,7 +281,7 @@ fn evidence_view(evidence: &Evidence, directory: &Resources) -> EvidenceView {
 }
 
 /// One line for the latest result of each agent in a region.
-fn said(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
+fn vote_details(region: &RegionEvidence, directory: &Resources) -> Vec<String> {
     let several = region.agents.len() > 1;
     let line = |agent: &vigilmon_common::incident::AgentEvidence| {
         let result = match (&agent.reason, agent.outcome) {
@@ -318,7 +318,7 @@ pub(super) fn agent_name(id: AgentId, directory: &Resources) -> String {
 /// The channels without an attempt yet, followed by all delivery attempts, newest first.
 async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delivery>> {
     let found = ctx.incident_deliveries(incident, ATTEMPTS_MAX).await?;
-    let tried: HashSet<ChannelId> = found.iter().map(|d| d.channel).collect();
+    let attempted: HashSet<ChannelId> = found.iter().map(|d| d.channel).collect();
     let name = |id: &ChannelId| {
         ctx.channel_name(*id)
             .map_or_else(|| id.to_string(), |name| name.to_string())
@@ -326,7 +326,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     let waiting = incident
         .told
         .iter()
-        .filter(|notified| !tried.contains(&notified.channel));
+        .filter(|notified| !attempted.contains(&notified.channel));
     let waiting = waiting.map(|notified| Delivery {
         channel: name(&notified.channel),
         event: String::new(),
@@ -335,7 +335,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
         result: "waiting",
         detail: "not attempted yet".to_owned(),
     });
-    let tried = found.iter().map(|d| Delivery {
+    let attempted = found.iter().map(|d| Delivery {
         channel: name(&d.channel),
         event: d.event.clone(),
         at: Some(HtmlTime::at(d.at)),
@@ -343,7 +343,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
         result: d.result.as_str(),
         detail: d.detail.clone(),
     });
-    Ok(waiting.chain(tried).collect())
+    Ok(waiting.chain(attempted).collect())
 }
 
 /// The fields of the page's action forms.

@@ -37,7 +37,7 @@ pub(super) struct IncidentRow {
     pub(super) severity: &'static str,
     pub(super) why: String,
     pub(super) started: HtmlTime,
-    pub(super) lasted: Option<String>,
+    pub(super) duration: Option<String>,
 }
 
 impl IncidentRow {
@@ -60,7 +60,7 @@ impl IncidentRow {
             severity: incident.severity.as_str(),
             why,
             started: HtmlTime::at(incident.started_at),
-            lasted: incident.duration().map(format_duration),
+            duration: incident.duration().map(format_duration),
         }
     }
 

@@ -198,8 +198,8 @@ struct Frame {
     project: Arc<Project>,
     title: String,
     /// The active navigation item.
-    here: &'static str,
-    who: String,
+    nav_item: &'static str,
+    user_name: String,
     role: &'static str,
     may_act: bool,
     is_admin: bool,
@@ -222,7 +222,7 @@ struct Frame {
 
 impl Frame {
     /// Call this before reading any other data, so that every later change triggers a live update.
-    fn new(pages: &Pages, ctx: &Viewer, here: &'static str, title: &str) -> Self {
+    fn new(pages: &Pages, ctx: &Viewer, nav_item: &'static str, title: &str) -> Self {
         let mark = live::mark(pages, ctx);
         let project = ctx.project_settings();
         let heartbeats = heartbeats::counts(&ctx.heartbeat_statuses().read());
@@ -231,8 +231,8 @@ impl Frame {
             base: pages.base.link(&project.dashboard_path()),
             project,
             title: title.to_owned(),
-            here,
-            who: ctx.name(),
+            nav_item,
+            user_name: ctx.name(),
             role: ctx.role().as_str(),
             may_act: ctx.has_role(RequiredRole::Editor),
             is_admin: ctx.has_role(RequiredRole::Admin),
@@ -264,7 +264,7 @@ impl Frame {
     }
 
     /// Heartbeats that are down or late.
-    fn wrong(&self) -> usize {
+    fn down_or_late(&self) -> usize {
         heartbeats::down_or_late(&self.heartbeats)
     }
 }

@@ -18,7 +18,7 @@ const COLUMN: usize = 68;
 #[template(path = "status/badge.svg", escape = "html")]
 struct Badge<'a> {
     label: &'a str,
-    said: &'a str,
+    status_text: &'a str,
     colour: &'static str,
     left: usize,
     right: usize,
@@ -31,16 +31,16 @@ pub(super) fn badge(
     texts: &'static Texts,
     uptime: Option<Option<Percent>>,
 ) -> Option<Document> {
-    let said = match uptime {
+    let status_text = match uptime {
         Some(Some(share)) => texts.percent(share),
         Some(None) => texts.no_data.clone(),
         None => texts.status(entry.standing.status).to_owned(),
     };
     let width = |text: &str| (text.width() * COLUMN).div_ceil(10) + 2 * MARGIN;
-    let (left, right) = (width(&entry.label), width(&said));
+    let (left, right) = (width(&entry.label), width(&status_text));
     let badge = Badge {
         label: &entry.label,
-        said: &said,
+        status_text: &status_text,
         colour: colour(entry.standing.status),
         left,
         right,

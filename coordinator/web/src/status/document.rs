@@ -92,7 +92,7 @@ fn accepts_gzip(request_headers: &HeaderMap) -> bool {
 mod tests {
     use super::*;
 
-    fn asked(name: axum::http::HeaderName, value: &str) -> HeaderMap {
+    fn headers_with(name: axum::http::HeaderName, value: &str) -> HeaderMap {
         HeaderMap::from_iter([(name, value.parse().unwrap())])
     }
 
@@ -105,7 +105,7 @@ mod tests {
             ("gzip;q=0", false),
             ("identity", false),
         ] {
-            let answer = document.respond(&asked(ACCEPT_ENCODING, values));
+            let answer = document.respond(&headers_with(ACCEPT_ENCODING, values));
             let is_packed = answer.headers().contains_key(CONTENT_ENCODING);
             assert_eq!(is_packed, gzipped, "{values}");
         }
@@ -117,11 +117,11 @@ mod tests {
         let tag = document.tag.to_str().unwrap();
         let plain = tag.trim_start_matches("W/");
         for known in [tag, plain, &format!("\"x\", {tag}")] {
-            let answer = document.respond(&asked(IF_NONE_MATCH, known));
+            let answer = document.respond(&headers_with(IF_NONE_MATCH, known));
             assert_eq!(answer.status(), StatusCode::NOT_MODIFIED, "{known}");
             assert_eq!(answer.headers()[CACHE_CONTROL], CACHING);
         }
-        let answer = document.respond(&asked(IF_NONE_MATCH, "\"x\""));
+        let answer = document.respond(&headers_with(IF_NONE_MATCH, "\"x\""));
         assert_eq!(answer.status(), StatusCode::OK);
     }
 

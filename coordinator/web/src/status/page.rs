@@ -53,7 +53,7 @@ struct Page<'a> {
     headline: &'a str,
     status: &'static str,
     /// The names of the affected entries.
-    which: String,
+    affected_text: String,
     icon: String,
     /// The prefix of relative links to the page's resources.
     below: &'a str,
@@ -85,7 +85,7 @@ struct Group<'a> {
 struct EntryView<'a> {
     name: &'a str,
     status: &'static str,
-    said: &'a str,
+    status_text: &'a str,
     uptime: String,
     bar: Bar,
     heading: String,
@@ -151,7 +151,7 @@ pub(super) fn page(public: &PublicPage, view: &View, below: &str, mark: &str) ->
         slug: page.slug.as_str(),
         headline: texts.headline(view.measured, latest_status),
         status: view.status.as_str(),
-        which: which(view),
+        affected_text: affected_text(view),
         icon: icon(view.status),
         below,
         mark,
@@ -215,15 +215,18 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
 }
 
 /// The names of the entries with the worst status. Empty if all entries have the same status.
-fn which(view: &View) -> String {
+fn affected_text(view: &View) -> String {
     // An open notice sets the headline then, and it may be about anything.
     if view.status != view.measured {
         return String::new();
     }
-    let stands = |one: &Entry| one.standing.status;
-    let worst = view.entries.iter().map(stands).max();
+    let status_of = |one: &Entry| one.standing.status;
+    let worst = view.entries.iter().map(status_of).max();
     let worst = worst.filter(|worst| *worst != PublicStatus::Up);
-    let affected = view.entries.iter().filter(|one| Some(stands(one)) == worst);
+    let affected = view
+        .entries
+        .iter()
+        .filter(|one| Some(status_of(one)) == worst);
     let names: Vec<&str> = affected.map(|one| one.label.as_str()).collect();
     if names.len() == view.entries.len() {
         return String::new();
@@ -299,7 +302,7 @@ fn entry_view<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryView<'a> {
     EntryView {
         name: &entry.name,
         status: entry.standing.status.as_str(),
-        said: texts.status(entry.standing.status),
+        status_text: texts.status(entry.standing.status),
         uptime: texts.uptime(&entry.daily.whole, DAYS),
         bar: Bar::of(&entry.daily.days),
         heading: texts.outages(outages.len()),

@@ -105,7 +105,7 @@ struct TokenPage {
 pub(crate) async fn form(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     headers: HeaderMap,
     params: Params,
 ) -> PageResult {
@@ -119,16 +119,16 @@ pub(crate) async fn form(
     }
     let mut page = AddPage::new(&pages, &ctx, input);
     // A live update does not replace the form.
-    if !wanted.part {
+    if !render_mode.part {
         page.load_defaults(&ctx, &headers).await?;
     }
-    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 pub(crate) async fn create(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     headers: HeaderMap,
     Form(mut input): Form<Input>,
 ) -> PageResult {
@@ -167,14 +167,14 @@ pub(crate) async fn create(
     let mut page = AddPage::new(&pages, &ctx, input);
     page.errors = FormErrors(field_problems(error)?);
     page.load_defaults(&ctx, &headers).await?;
-    let response = wanted.respond(&page.frame, &page, &page.as_main());
+    let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((page.errors.status(), response).into_response())
 }
 
 pub(crate) async fn token(
     State(pages): State<Pages>,
     ctx: Admin,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     method: Method,
     Path(id): Path<String>,
 ) -> PageResult {
@@ -182,7 +182,7 @@ pub(crate) async fn token(
     let mut tokens = AgentToken::list(&ctx).await?.into_iter();
     let token = tokens.find(|token| token.id == id);
     let token = token.ok_or_else(|| api::not_found(Object::AgentToken, &id))?;
-    let instructions = match method == Method::GET && !wanted.part {
+    let instructions = match method == Method::GET && !render_mode.part {
         true => pages.join_tokens.take(&id, &ctx.name(), ctx.now()),
         false => None,
     };
@@ -205,7 +205,7 @@ pub(crate) async fn token(
             && used_regions.all(|region| region.as_str() != token.region),
         token,
     };
-    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 impl Instructions {

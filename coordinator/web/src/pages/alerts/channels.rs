@@ -57,7 +57,11 @@ struct ChannelsPage {
     rows: Vec<Row>,
 }
 
-pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: RenderMode) -> Response {
+pub(crate) async fn page(
+    State(pages): State<Pages>,
+    ctx: Viewer,
+    render_mode: RenderMode,
+) -> Response {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let incidents = SystemIncidents::open(&ctx);
     let routing = ctx.effective_routing();
@@ -78,7 +82,7 @@ pub(crate) async fn page(State(pages): State<Pages>, ctx: Viewer, wanted: Render
         silences,
         rows,
     };
-    wanted.respond(&page.frame, &page, &page.as_main())
+    render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
 /// The path of a channel's page.

@@ -40,7 +40,7 @@ pub(crate) struct ExplainQuery {
 struct Row {
     id: String,
     name: String,
-    takes: Vec<String>,
+    conditions: Vec<String>,
     to: String,
     steps: Vec<String>,
 }
@@ -48,15 +48,15 @@ struct Row {
 /// The notified channels and non-matching routes for one incident scope or warning.
 struct ExplanationSection {
     what: String,
-    heard: Vec<RecipientRow>,
+    recipients: Vec<RecipientRow>,
     passed: Vec<(String, String)>,
 }
 
 struct RecipientRow {
     channel: String,
     when: String,
-    why: String,
-    off: Option<String>,
+    reason: String,
+    disabled: Option<String>,
 }
 
 #[derive(Template)]
@@ -68,7 +68,7 @@ struct RoutingPage {
     rows: Vec<Row>,
     has_channels: bool,
     /// The names of unrouted monitors and heartbeats, and the number omitted.
-    unheard: (Vec<String>, usize),
+    unrouted: (Vec<String>, usize),
     of: String,
     offered: Vec<String>,
     /// An error if the monitor does not exist.
@@ -114,7 +114,7 @@ pub(crate) async fn page(
             .map(|route| row(route, &routing, &directory))
             .collect(),
         has_channels: !routing.channels.is_empty(),
-        unheard: unrouted_names(&directory, &routing),
+        unrouted: unrouted_names(&directory, &routing),
         of,
         offered: watched_names(&directory).take(SUGGESTIONS_MAX).collect(),
         explained,
@@ -165,7 +165,7 @@ fn row(route: &Route, routing: &Routing, directory: &Resources) -> Row {
     Row {
         id: route.id.to_string(),
         name: route.name.to_string(),
-        takes: conditions
+        conditions: conditions
             .map(|(before, text)| format!("{before}{text}"))
             .collect(),
         to: channels(&route.to, routing),
@@ -209,7 +209,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
             None => format!("{} incidents, {}", one.scope, one.severity),
             Some(word) => format!("{word}, {}", one.severity),
         },
-        heard: one
+        recipients: one
             .heard
             .iter()
             .map(|recipient| recipient_row(recipient, routing))
@@ -229,9 +229,9 @@ fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
         By::Notify => "listed under Notify channels".to_owned(),
         By::Default => "no routes exist, so every channel is notified".to_owned(),
     });
-    let mut why = by.collect::<Vec<_>>().join(", ");
+    let mut reason = by.collect::<Vec<_>>().join(", ");
     if !recipient.events.is_empty() {
-        why.push_str(&format!("; {} only", recipient.events.join(", ")));
+        reason.push_str(&format!("; {} only", recipient.events.join(", ")));
     }
     let (when, unless) = match recipient.after {
         None => ("immediately".to_owned(), ""),
@@ -243,8 +243,8 @@ fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
     RecipientRow {
         channel: channel(recipient.channel, routing),
         when,
-        why: why + unless,
-        off: routing
+        reason: reason + unless,
+        disabled: routing
             .channels
             .get(&recipient.channel)
             .and_then(|channel| channel.disabled.clone()),

@@ -53,5 +53,5 @@ pub(crate) fn values(headers: &HeaderMap, name: String) -> impl Iterator<Item = 
         .filter_map(|line| line.to_str().ok())
         .flat_map(|line| line.split(';'));
     let named = pairs.filter_map(|pair| pair.trim().split_once('='));
-    named.filter_map(move |(given, value)| (given == name).then_some(value))
+    named.filter_map(move |(key, value)| (key == name).then_some(value))
 }

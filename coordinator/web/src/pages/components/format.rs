@@ -157,8 +157,8 @@ mod tests {
     fn a_time_renders_in_utc_with_a_datetime_attribute() {
         let at = Time::parse_rfc3339("2026-03-01T10:02:03.004Z").unwrap();
         let shown = HtmlTime::ago(at).to_string();
-        let wanted = "<time datetime=\"2026-03-01T10:02:03.004Z\" class=\"ago\">\
+        let expected = "<time datetime=\"2026-03-01T10:02:03.004Z\" class=\"ago\">\
                       2026-03-01 10:02:03 UTC</time>";
-        assert_eq!(shown, wanted);
+        assert_eq!(shown, expected);
     }
 }

@@ -202,7 +202,7 @@ pub(crate) struct Selected {
     /// The number of matches for each status, regardless of the status filter.
     pub(crate) counts: Vec<usize>,
     /// The size of the unfiltered list.
-    pub(crate) exist: usize,
+    pub(crate) unfiltered_count: usize,
     pub(crate) window: Window,
 }
 
@@ -210,15 +210,15 @@ impl Selected {
     /// Selects the page's items, sorted by worst status, then latest change, then input order.
     pub(crate) fn of(filter: &Filter, all: impl Iterator<Item = Candidate>) -> Self {
         let mut counts = vec![0; filter.listed.statuses.len()];
-        let mut exist = 0;
+        let mut unfiltered_count = 0;
         let mut found = Vec::new();
         for (index, one) in all.enumerate() {
-            exist += 1;
+            unfiltered_count += 1;
             if !one.is_match {
                 continue;
             }
             counts[one.rank] += 1;
-            if filter.status.is_none_or(|wanted| wanted == one.rank) {
+            if filter.status.is_none_or(|expected| expected == one.rank) {
                 let newest = one.since.map_or(0, Time::as_millis);
                 found.push((one.rank, Reverse(newest), index, one.id));
             }
@@ -228,7 +228,7 @@ impl Selected {
         Self {
             ids: shown.iter().map(|(.., id)| *id).collect(),
             counts,
-            exist,
+            unfiltered_count,
             window,
         }
     }
@@ -239,7 +239,7 @@ pub(crate) struct Chip {
     pub(crate) word: &'static str,
     pub(crate) count: usize,
     pub(crate) path: String,
-    pub(crate) here: bool,
+    pub(crate) is_current: bool,
 }
 
 /// The search box, status filters and pager of a list.
@@ -249,7 +249,7 @@ pub(crate) struct ListControls {
     pub(crate) status: &'static str,
     pub(crate) all: Chip,
     pub(crate) chips: Vec<Chip>,
-    pub(crate) exist: usize,
+    pub(crate) unfiltered_count: usize,
     pub(crate) pager: Pager,
 }
 
@@ -260,7 +260,7 @@ impl ListControls {
             word,
             count: selected.counts[index],
             path: filter.path(Some(index), 1),
-            here: filter.status == Some(index),
+            is_current: filter.status == Some(index),
         };
         let chips = words.iter().enumerate().map(chip);
         Self {
@@ -271,11 +271,13 @@ impl ListControls {
                 word: "all",
                 count: selected.counts.iter().sum(),
                 path: filter.path(None, 1),
-                here: filter.status.is_none(),
+                is_current: filter.status.is_none(),
             },
             // Hide a status without matches, unless it is selected.
-            chips: chips.filter(|chip| chip.count > 0 || chip.here).collect(),
-            exist: selected.exist,
+            chips: chips
+                .filter(|chip| chip.count > 0 || chip.is_current)
+                .collect(),
+            unfiltered_count: selected.unfiltered_count,
             pager: selected
                 .window
                 .pager(|page| filter.path(filter.status, page)),
@@ -310,7 +312,7 @@ mod tests {
         statuses: &["down", "up"],
     };
 
-    fn asked(q: &str, status: &str, page: &str) -> Filter {
+    fn parse_filter(q: &str, status: &str, page: &str) -> Filter {
         let query = format!("q={q}&status={status}&page={page}");
         Filter::of(&LISTED, &Params::parse(&query))
     }
@@ -326,13 +328,13 @@ mod tests {
 
     #[test]
     fn filter_links_keep_the_other_parameters() {
-        let filter = asked("+a%26b+", "down", "3");
+        let filter = parse_filter("+a%26b+", "down", "3");
         assert_eq!(
             filter.path(filter.status, 4),
             "/?q=a%26b&status=down&page=4"
         );
         assert_eq!(filter.path(None, 1), "/?q=a%26b");
-        let nonsense = asked("", "sideways", "-1");
+        let nonsense = parse_filter("", "sideways", "-1");
         assert_eq!(nonsense.path(nonsense.status, nonsense.page), "/");
     }
 
@@ -360,13 +362,13 @@ mod tests {
                 is_match: true,
             })
         };
-        let first = Selected::of(&asked("", "", ""), candidates());
+        let first = Selected::of(&parse_filter("", "", ""), candidates());
         assert_eq!(first.ids[..4], [id(67), id(7), id(0), id(1)]);
         assert_eq!((first.ids.len(), first.counts), (PAGE, vec![2, 118]));
-        let last = Selected::of(&asked("", "", "9"), candidates());
+        let last = Selected::of(&parse_filter("", "", "9"), candidates());
         assert_eq!((last.window.page, last.ids.len()), (3, 20));
         assert_eq!(last.ids[19], id(119));
-        let down = Selected::of(&asked("", "down", ""), candidates());
-        assert_eq!((down.window.total, down.exist), (2, 120));
+        let down = Selected::of(&parse_filter("", "down", ""), candidates());
+        assert_eq!((down.window.total, down.unfiltered_count), (2, 120));
     }
 }

@@ -98,14 +98,14 @@ impl Bars {
                 title: format!("{}: {what}, {took}", utc(result.started)),
             }
         };
-        Self::drawn(
+        Self::from_values(
             results.iter().map(bar),
             format!("Recent results: {}, {failed} down", counted(all, "check")),
         )
     }
 
     /// Lays out values that are ordered newest first.
-    pub(crate) fn drawn(all: impl Iterator<Item = BarValue>, label: String) -> Self {
+    pub(crate) fn from_values(all: impl Iterator<Item = BarValue>, label: String) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "at most BARS")]
         let step = WIDTH / BARS as f64;
         let bar = |(place, one): (usize, BarValue)| {

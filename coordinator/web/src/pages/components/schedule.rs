@@ -37,8 +37,8 @@ pub(crate) fn expression(schedule: &Schedule) -> Option<&str> {
     match schedule {
         Schedule::Every(_) => None,
         Schedule::Cron(cron) => {
-            let written = Cron::expression(cron);
-            describe_cron(written).map(|_| written)
+            let source = Cron::expression(cron);
+            describe_cron(source).map(|_| source)
         }
     }
 }
@@ -146,19 +146,19 @@ mod tests {
 
     #[test]
     fn a_period_uses_its_largest_whole_unit() {
-        let said = |text: &str| describe(&Schedule::Every(duration::parse(text).unwrap()));
-        assert_eq!(said("25h"), "every 25 hours");
-        assert_eq!(said("1d"), "every day");
-        assert_eq!(said("10s"), "every 10 seconds");
-        assert_eq!(said("1m"), "every minute");
-        assert_eq!(said("90m"), "every 90 minutes");
-        assert_eq!(said("1m30s"), "every 1m30s");
-        assert_eq!(said("1500ms"), "every 1s500ms");
+        let described = |text: &str| describe(&Schedule::Every(duration::parse(text).unwrap()));
+        assert_eq!(described("25h"), "every 25 hours");
+        assert_eq!(described("1d"), "every day");
+        assert_eq!(described("10s"), "every 10 seconds");
+        assert_eq!(described("1m"), "every minute");
+        assert_eq!(described("90m"), "every 90 minutes");
+        assert_eq!(described("1m30s"), "every 1m30s");
+        assert_eq!(described("1500ms"), "every 1s500ms");
     }
 
     #[test]
     fn common_cron_expressions_are_described_and_others_shown_verbatim() {
-        let said =
+        let described =
             |text: &str| describe(&Schedule::Cron(Cron::parse(text, "Europe/Berlin").unwrap()));
         let known = [
             ("* * * * *", "every minute"),
@@ -178,11 +178,11 @@ mod tests {
             ("0 2,14 * * *", "cron 0 2,14 * * *"),
             ("0 2 1 * 1", "cron 0 2 1 * 1"),
         ];
-        for (written, words) in known {
-            assert_eq!(said(written), format!("{words}, Europe/Berlin"));
-            let cron = Schedule::Cron(Cron::parse(written, "UTC").unwrap());
-            let beside = (!words.starts_with("cron ")).then_some(written);
-            assert_eq!(expression(&cron), beside);
+        for (source, words) in known {
+            assert_eq!(described(source), format!("{words}, Europe/Berlin"));
+            let cron = Schedule::Cron(Cron::parse(source, "UTC").unwrap());
+            let expected = (!words.starts_with("cron ")).then_some(source);
+            assert_eq!(expression(&cron), expected);
         }
     }
 }

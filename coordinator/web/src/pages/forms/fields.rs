@@ -30,7 +30,7 @@ mod untouched;
 
 pub(crate) use form_values::{FormValues, SubmittedForm};
 pub(crate) use layout::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, look,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, field_layout,
 };
 use password::PasswordInput;
 
@@ -97,10 +97,10 @@ struct Field {
     id: String,
     label: String,
     hint: String,
-    like: String,
-    wrong: String,
+    placeholder: String,
+    error: String,
     /// Whether the field has `autofocus`.
-    begins: bool,
+    autofocus: bool,
     /// The ID of the field from which a script derives this field's value.
     derived_from: String,
     /// Whether the field spans the full width.
@@ -120,7 +120,7 @@ enum Input {
     /// A single-line input with suggestions.
     Line(String, Vec<String>),
     /// A text area whose line breaks are part of the value.
-    Area(String),
+    TextArea(String),
     /// A list with one entry per line, and separately its multiline entries.
     Lines(String, Vec<String>),
     /// A list with one entry per line, and suggested names.
@@ -130,10 +130,10 @@ enum Input {
     /// A text input to which a script adds a color picker.
     Colour(String),
     Password(PasswordInput),
-    One(Vec<Choice>),
-    Several(Vec<Choice>),
+    Select(Vec<Choice>),
+    MultiSelect(Vec<Choice>),
     Cases(Vec<Choice>),
-    Truth(bool),
+    Checkbox(bool),
     /// The delay and channels of each escalation step, and the available channel names.
     Steps(Vec<(String, String)>, Vec<String>),
 }
@@ -170,10 +170,10 @@ impl Fields {
             return;
         };
         for field in self.groups.iter_mut().flat_map(|group| &mut group.fields) {
-            let look = layout.look(&field.name);
-            if look.is_some_and(|look| look.values == Values::CheckInterval) {
-                field.like = duration::format(project.default_interval());
-                field.wrong = field.wrong.replace('`', "");
+            let field_layout = layout.field(&field.name);
+            if field_layout.is_some_and(|field| field.values == Values::CheckInterval) {
+                field.placeholder = duration::format(project.default_interval());
+                field.error = field.error.replace('`', "");
                 field.hint += &format!(
                     " The minimum in this project is {}.",
                     duration::format(minimum)
@@ -207,14 +207,14 @@ impl Fields {
 
     pub(crate) fn has_invalid_field(&self) -> bool {
         let mut fields = self.groups.iter().flat_map(|group| &group.fields);
-        fields.any(|field| !field.wrong.is_empty())
+        fields.any(|field| !field.error.is_empty())
     }
 
     /// Focuses the first field.
     pub(crate) fn focus_first(&mut self) {
         let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);
         if let Some(first) = fields.next() {
-            first.begins = true;
+            first.autofocus = true;
         }
     }
 }
@@ -310,7 +310,7 @@ impl<M: Default + 'static> Form<M> {
         let mut values = FormValues::default();
         values.set("name", name);
         for leaf in self.leaves() {
-            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+            let widget = Widget::of(leaf.key, self.layout.field(&leaf.path));
             let texts = non_default_texts(leaf.key, message);
             let texts = match widget {
                 Widget::Steps => texts
@@ -353,7 +353,7 @@ impl<M: Default + 'static> Form<M> {
             {
                 continue;
             }
-            let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+            let widget = Widget::of(leaf.key, self.layout.field(&leaf.path));
             let mut texts = values.texts(&leaf.path, widget, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));
             for text in &mut texts {
@@ -386,8 +386,11 @@ impl<M: Default + 'static> Form<M> {
         let mut groups: Vec<(&'static str, Vec<Leaf<M>>)> = Vec::new();
         for group in self.layout.groups {
             let mut own = Vec::new();
-            for look in group.fields {
-                if let Some(at) = leaves.iter().position(|leaf| leaf.path == look.path) {
+            for field_layout in group.fields {
+                if let Some(at) = leaves
+                    .iter()
+                    .position(|leaf| leaf.path == field_layout.path)
+                {
                     own.push(leaves.remove(at));
                 }
             }
@@ -423,22 +426,25 @@ impl<M: Default + 'static> Form<M> {
             .map_or_else(String::new, |path| (*path).clone());
         let shown = groups.iter().map(|(title, leaves)| {
             let field = |leaf: &Leaf<M>| Field {
-                begins: leaf.path == focused_path,
+                autofocus: leaf.path == focused_path,
                 ..self.field(leaf, values, lists, problems)
             };
             let fields: Vec<Field> = leaves.iter().map(field).collect();
             FieldGroup {
                 title,
-                open: fields.iter().any(|one| !one.wrong.is_empty())
+                open: fields.iter().any(|one| !one.error.is_empty())
                     || leaves.iter().any(|leaf| self.is_set(leaf, values, lists)),
                 fields,
             }
         });
         let mut groups: Vec<FieldGroup> = shown.collect();
-        if let (Some((at, look)), Some(first)) = (self.layout.selector(), groups.first_mut()) {
-            first
-                .fields
-                .insert(at.min(first.fields.len()), cases::selector(look, values));
+        if let (Some((at, field_layout)), Some(first)) =
+            (self.layout.selector(), groups.first_mut())
+        {
+            first.fields.insert(
+                at.min(first.fields.len()),
+                cases::selector(field_layout, values),
+            );
         }
         Fields {
             groups,
@@ -448,7 +454,7 @@ impl<M: Default + 'static> Form<M> {
 
     /// Whether a field differs from its default.
     fn is_set(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> bool {
-        let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+        let widget = Widget::of(leaf.key, self.layout.field(&leaf.path));
         let texts = values.texts(&leaf.path, widget, leaf.key);
         let all_regions =
             matches!(leaf.key.value, ValueType::Regions(_)) && texts.len() == lists.regions.len();
@@ -463,37 +469,48 @@ impl<M: Default + 'static> Form<M> {
         lists: &FormOptions,
         problems: &Problems,
     ) -> Field {
-        let look = self.layout.look(&leaf.path);
+        let field_layout = self.layout.field(&leaf.path);
         let own = problems.as_slice().iter();
         let own = own.filter(|one| is_about(one, &leaf.path));
         let error = own.map(format_problem).collect::<Vec<_>>().join("\n");
         let default = (leaf.key.default)(&M::default());
-        let like = look.map_or("", |look| look.like);
+        let placeholder = field_layout.map_or("", |field| field.placeholder);
         let input = self.input(leaf, values, lists);
         Field {
             id: leaf.path.replace('.', "-"),
-            label: look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned()),
-            hint: look
-                .and_then(|look| look.hint)
+            label: field_layout
+                .map_or_else(|| title(leaf.key.name), |field| field.label.to_owned()),
+            hint: field_layout
+                .and_then(|field| field.hint)
                 .unwrap_or(if leaf.path == NOTIFY.path {
                     &lists.notify_hint
                 } else {
                     leaf.key.help
                 })
                 .to_owned(),
-            like: if like.is_empty() { default } else { like }.to_owned(),
-            wrong: error,
-            begins: false,
-            derived_from: look.map_or("", |look| look.derived_from).replace('.', "-"),
+            placeholder: if placeholder.is_empty() {
+                default
+            } else {
+                placeholder
+            }
+            .to_owned(),
+            error,
+            autofocus: false,
+            derived_from: field_layout
+                .map_or("", |field| field.derived_from)
+                .replace('.', "-"),
             wide: match &input {
-                Input::Line(..) => !look.is_some_and(|look| look.short) && !is_short(leaf.key),
-                Input::One(_) | Input::Colour(_) => false,
+                Input::Line(..) => {
+                    !field_layout.is_some_and(|field| field.short) && !is_short(leaf.key)
+                }
+                Input::Select(_) | Input::Colour(_) => false,
                 _ => true,
             },
-            case: look.map_or("", |look| look.case),
+            case: field_layout.map_or("", |field| field.case),
             // Only while the field is hidden: in a visible one, an empty value means UTC.
-            local_zone: look.is_some_and(|look| {
-                look.values == Values::TimeZones && cases::is_hidden(self.layout, look, values)
+            local_zone: field_layout.is_some_and(|field_layout| {
+                field_layout.values == Values::TimeZones
+                    && cases::is_hidden(self.layout, field_layout, values)
             }),
             input,
             name: leaf.path.clone(),
@@ -501,18 +518,18 @@ impl<M: Default + 'static> Form<M> {
     }
 
     fn input(&self, leaf: &Leaf<M>, values: &FormValues, lists: &FormOptions) -> Input {
-        let look = self.layout.look(&leaf.path);
+        let field_layout = self.layout.field(&leaf.path);
         let path = &leaf.path;
         let line = || values.one(path).to_owned();
-        let value_source = look.map_or(Values::FromKey, |look| look.values);
-        match Widget::of(leaf.key, look) {
+        let value_source = field_layout.map_or(Values::FromKey, |field| field.values);
+        match Widget::of(leaf.key, field_layout) {
             Widget::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
             Widget::Line if value_source == Values::Colour => Input::Colour(line()),
             Widget::Line if value_source == Values::Password => {
                 Input::Password(PasswordInput::of(values, path))
             }
             Widget::Line => Input::Line(line(), suggestions(value_source)),
-            Widget::Area => Input::Area(line()),
+            Widget::TextArea => Input::TextArea(line()),
             Widget::Lines if value_source == Values::Watched => {
                 let mut offered = offered_names(&values.lines(path), &lists.watched);
                 if path == dependency::FIELD {
@@ -524,27 +541,28 @@ impl<M: Default + 'static> Form<M> {
                 line(),
                 values.all(&form_values::multiline_field(path)).to_vec(),
             ),
-            Widget::Truth => Input::Truth(scalar::truth(&line()) == Ok(true)),
+            Widget::Checkbox => Input::Checkbox(scalar::truth(&line()) == Ok(true)),
             Widget::Steps => {
                 let names = lists.channels.iter().map(|(_, name)| name.clone());
                 let mut steps = values.steps(path);
                 steps.resize(steps.len() + SPARE_STEPS, Default::default());
                 Input::Steps(steps, names.collect())
             }
-            Widget::One => {
+            Widget::Select => {
                 let chosen = match values.one(path) {
                     "" => (leaf.key.default)(&M::default()),
                     chosen => chosen,
                 };
-                let mut all = offered(leaf.key, look, lists);
+                let mut all = offered(leaf.key, field_layout, lists);
                 if value_source == Values::Channels {
                     all.insert(0, (String::new(), "none".to_owned()));
                 }
-                Input::One(choices(all, &[chosen.to_owned()]))
+                Input::Select(choices(all, &[chosen.to_owned()]))
             }
-            Widget::Several => {
-                Input::Several(choices(offered(leaf.key, look, lists), values.all(path)))
-            }
+            Widget::MultiSelect => Input::MultiSelect(choices(
+                offered(leaf.key, field_layout, lists),
+                values.all(path),
+            )),
         }
     }
 
@@ -566,14 +584,18 @@ impl<M: Default + 'static> Form<M> {
                 changes.push(OverwrittenField { field, from, to });
             }
         };
-        let label = self.layout.look("name").map_or("Name", |look| look.label);
+        let label = self
+            .layout
+            .field("name")
+            .map_or("Name", |field| field.label);
         note(label.to_owned(), stored_name.to_owned(), name.to_owned());
         for leaf in self.leaves() {
-            let look = self.layout.look(&leaf.path);
-            let label = look.map_or_else(|| title(leaf.key.name), |look| look.label.to_owned());
-            let said = |message: &M| {
+            let field_layout = self.layout.field(&leaf.path);
+            let label =
+                field_layout.map_or_else(|| title(leaf.key.name), |field| field.label.to_owned());
+            let display_value = |message: &M| {
                 let mut texts = leaf.key.texts(message);
-                if texts.is_empty() && look.is_none_or(|look| look.case.is_empty()) {
+                if texts.is_empty() && field_layout.is_none_or(|field| field.case.is_empty()) {
                     texts.push((leaf.key.default)(message).to_owned());
                 }
                 let texts = texts.into_iter();
@@ -587,11 +609,11 @@ impl<M: Default + 'static> Form<M> {
                     _ => texts.join(", "),
                 }
             };
-            let (from, to) = (said(stored), said(submitted));
+            let (from, to) = (display_value(stored), display_value(submitted));
             if from == to {
                 continue;
             }
-            let called = |text: String, name: &str| match text.as_str() {
+            let or_label = |text: String, name: &str| match text.as_str() {
                 "" => text,
                 _ => name.to_owned(),
             };
@@ -599,14 +621,14 @@ impl<M: Default + 'static> Form<M> {
                 // The text of an image or certificate is not readable.
                 ValueType::Image(_) => note(
                     label,
-                    called(from, "current image"),
-                    called(to, "new image"),
+                    or_label(from, "current image"),
+                    or_label(to, "new image"),
                 ),
                 ValueType::Certificates(_) => {
                     note(
                         label,
-                        called(from, "current certificate"),
-                        called(to, "new certificate"),
+                        or_label(from, "current certificate"),
+                        or_label(to, "new certificate"),
                     );
                 }
                 _ => note(label, from, to),
@@ -620,26 +642,30 @@ impl<M: Default + 'static> Form<M> {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Widget {
     Line,
-    Area,
+    TextArea,
     Lines,
-    One,
-    Several,
-    Truth,
+    Select,
+    MultiSelect,
+    Checkbox,
     Steps,
 }
 
 impl Widget {
-    fn of<M>(key: &Key<M>, look: Option<&FieldLayout>) -> Self {
-        let of_channels = look.is_some_and(|look| look.values == Values::Channels);
+    fn of<M>(key: &Key<M>, field_layout: Option<&FieldLayout>) -> Self {
+        let of_channels = field_layout.is_some_and(|field| field.values == Values::Channels);
         match &key.value {
-            ValueType::Text(_) if of_channels => Self::One,
-            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Choices) => {
-                Self::One
+            ValueType::Text(_) if of_channels => Self::Select,
+            ValueType::Text(_)
+                if field_layout.is_some_and(|field| field.values == Values::Choices) =>
+            {
+                Self::Select
             }
-            ValueType::Text(_) if look.is_some_and(|look| look.values == Values::Multiline) => {
-                Self::Area
+            ValueType::Text(_)
+                if field_layout.is_some_and(|field| field.values == Values::Multiline) =>
+            {
+                Self::TextArea
             }
-            ValueType::Names(_) if of_channels => Self::Several,
+            ValueType::Names(_) if of_channels => Self::MultiSelect,
             ValueType::Name
             | ValueType::Text(_)
             | ValueType::Image(_)
@@ -655,15 +681,17 @@ impl Widget {
             ValueType::Body(_)
             | ValueType::SecretBody(_)
             | ValueType::Certificates(_)
-            | ValueType::PrivateKey(_) => Self::Area,
-            ValueType::Word(..) => Self::One,
-            ValueType::Words(..) | ValueType::Events(_) | ValueType::Regions(_) => Self::Several,
+            | ValueType::PrivateKey(_) => Self::TextArea,
+            ValueType::Word(..) => Self::Select,
+            ValueType::Words(..) | ValueType::Events(_) | ValueType::Regions(_) => {
+                Self::MultiSelect
+            }
             ValueType::Names(_)
             | ValueType::Texts(_)
             | ValueType::Labels(_)
             | ValueType::RequestHeaders(_)
             | ValueType::AnswerHeaders(_) => Self::Lines,
-            ValueType::Truth(_) => Self::Truth,
+            ValueType::Truth(_) => Self::Checkbox,
             ValueType::Steps(_) => Self::Steps,
         }
     }
@@ -673,7 +701,7 @@ impl Field {
     /// The common input attributes. They contain only key paths, so they need no escaping.
     fn attributes(&self) -> String {
         let mut text = format!("id=\"{}\"", self.id);
-        if self.begins {
+        if self.autofocus {
             text.push_str(" autofocus");
         }
         if !self.derived_from.is_empty() {
@@ -687,7 +715,7 @@ impl Field {
 
     fn described(&self) -> String {
         let id = &self.id;
-        match (self.wrong.is_empty(), self.hint.is_empty()) {
+        match (self.error.is_empty(), self.hint.is_empty()) {
             (false, _) => format!(" aria-invalid=\"true\" aria-describedby=\"{id}-wrong\""),
             (true, false) => format!(" aria-describedby=\"{id}-hint\""),
             (true, true) => String::new(),
@@ -815,10 +843,10 @@ fn suggestions(values: Values) -> Vec<String> {
 /// The value and label of each option.
 fn offered<M>(
     key: &Key<M>,
-    look: Option<&FieldLayout>,
+    field_layout: Option<&FieldLayout>,
     lists: &FormOptions,
 ) -> Vec<(String, String)> {
-    let labels = look.map_or(&[][..], |look| look.option_labels);
+    let labels = field_layout.map_or(&[][..], |field| field.option_labels);
     let word = |word: &&str| {
         let name = labels.iter().find(|(known, _)| known == word);
         let name = name.map_or(*word, |(_, name)| name);
@@ -829,7 +857,9 @@ fn offered<M>(
         ValueType::Regions(_) => lists.regions.clone(),
         ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
         ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
-        _ if look.is_some_and(|look| look.values == Values::Channels) => lists.channels.clone(),
+        _ if field_layout.is_some_and(|field| field.values == Values::Channels) => {
+            lists.channels.clone()
+        }
         _ => labels.iter().map(|(value, _)| word(value)).collect(),
     }
 }

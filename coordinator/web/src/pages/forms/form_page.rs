@@ -27,7 +27,7 @@ pub(crate) struct Link {
     pub(crate) path: String,
     pub(crate) name: String,
     /// Whether the link points to the current page.
-    pub(crate) here: bool,
+    pub(crate) is_current: bool,
     /// The heading under which a list of types offers it. Empty in a list without groups.
     pub(crate) group: &'static str,
 }
@@ -37,7 +37,7 @@ impl Link {
         Self {
             path: path.into(),
             name: name.into(),
-            here: false,
+            is_current: false,
             group: "",
         }
     }
@@ -48,7 +48,7 @@ impl Link {
 pub(crate) struct FormPage {
     pub(crate) frame: Frame,
     /// The breadcrumbs.
-    pub(crate) above: Vec<Link>,
+    pub(crate) breadcrumbs: Vec<Link>,
     /// Links to the forms of other types.
     pub(crate) kinds: Vec<Link>,
     /// The path that the form posts to.
@@ -57,11 +57,11 @@ pub(crate) struct FormPage {
     pub(crate) hidden: Vec<(&'static str, String)>,
     pub(crate) fields: Fields,
     /// Whether the form is displayed again with errors.
-    pub(crate) refused: bool,
+    pub(crate) has_errors: bool,
     /// Concurrent changes that saving would overwrite.
-    pub(crate) over: Vec<OverwrittenField>,
+    pub(crate) overwritten: Vec<OverwrittenField>,
     /// Whether the object can be tested before it is saved.
-    pub(crate) can_try: bool,
+    pub(crate) can_test: bool,
     /// The placeholder for streamed results, during a test.
     pub(crate) rows: Option<&'static str>,
     /// The policy simulation of an edited monitor, if it was requested.
@@ -74,9 +74,9 @@ impl FormPage {
         self.kinds.chunk_by(|a, b| a.group == b.group).collect()
     }
 
-    pub(crate) fn respond(&self, wanted: &RenderMode) -> Response {
-        let response = wanted.respond(&self.frame, self, &self.as_main());
-        let status = match (self.refused, self.over.is_empty()) {
+    pub(crate) fn respond(&self, render_mode: &RenderMode) -> Response {
+        let response = render_mode.respond(&self.frame, self, &self.as_main());
+        let status = match (self.has_errors, self.overwritten.is_empty()) {
             (true, _) => StatusCode::UNPROCESSABLE_ENTITY,
             (false, false) => StatusCode::CONFLICT,
             // Keep the status, which may be 304.
@@ -87,12 +87,12 @@ impl FormPage {
 
     /// Only monitors can be tested, and only stored ones have results to replay.
     fn can_preview(&self) -> bool {
-        self.can_try && self.action.ends_with("/edit")
+        self.can_test && self.action.ends_with("/edit")
     }
 
     /// The path of the parent page.
     fn back(&self) -> &str {
-        self.above.last().map_or("/", |link| &link.path)
+        self.breadcrumbs.last().map_or("/", |link| &link.path)
     }
 }
 
@@ -117,7 +117,7 @@ pub(crate) enum FormMode<M> {
         /// Links to the forms of other types.
         kinds: Vec<Link>,
         /// The ID and settings of the object being duplicated.
-        like: Option<(String, M)>,
+        original: Option<(String, M)>,
     },
     Edited(Stored<M>),
 }
@@ -128,10 +128,10 @@ pub(crate) struct FormRequest<'a, M: 'static> {
     pub(crate) ctx: &'a Editor,
     pub(crate) render_mode: RenderMode,
     /// The active navigation item.
-    pub(crate) here: &'static str,
+    pub(crate) nav_item: &'static str,
     /// The page that lists objects of this type.
     pub(crate) list: Link,
-    pub(crate) can_try: bool,
+    pub(crate) can_test: bool,
     pub(crate) form: Form<M>,
     pub(crate) mode: FormMode<M>,
     /// Reads the current version of an object.
@@ -175,21 +175,21 @@ impl<M: Default + 'static> FormRequest<'_, M> {
     }
 
     pub(crate) fn page(&self, values: &FormValues, problems: &Problems) -> FormPage {
-        let mut above = vec![self.list.clone()];
+        let mut breadcrumbs = vec![self.list.clone()];
         let mut hidden = Vec::new();
         let (heading, action, kinds) = match &self.mode {
             FormMode::New {
                 heading,
                 form,
                 kinds,
-                like,
+                original,
             } => {
-                hidden.extend(like.iter().map(|(id, _)| ("like", id.clone())));
+                hidden.extend(original.iter().map(|(id, _)| ("like", id.clone())));
                 ((*heading).to_owned(), form, kinds.clone())
             }
             FormMode::Edited(stored) => {
                 hidden.push(("version", values.one("version").to_owned()));
-                above.push(Link::to(&stored.page, &stored.name));
+                breadcrumbs.push(Link::to(&stored.page, &stored.name));
                 (format!("Edit {}", stored.name), &stored.form, Vec::new())
             }
         };
@@ -198,15 +198,15 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         fields.show_minimum_interval(self.form.layout, &project);
         fields.show_recipient_restriction(&project);
         FormPage {
-            frame: Frame::new(self.pages, self.ctx, self.here, &heading),
-            above,
+            frame: Frame::new(self.pages, self.ctx, self.nav_item, &heading),
+            breadcrumbs,
             kinds,
             action: action.clone(),
             hidden,
             fields,
-            refused: !problems.is_empty(),
-            over: Vec::new(),
-            can_try: self.can_try,
+            has_errors: !problems.is_empty(),
+            overwritten: Vec::new(),
+            can_test: self.can_test,
             rows: None,
             preview: None,
         }
@@ -215,7 +215,7 @@ impl<M: Default + 'static> FormRequest<'_, M> {
     /// Parses the submitted values. Invalid ones are added to `problems`.
     pub(crate) fn read(&self, values: &FormValues, problems: &mut Problems) -> M {
         let stored = match &self.mode {
-            FormMode::New { like, .. } => like.as_ref().map(|(_, message)| message),
+            FormMode::New { original, .. } => original.as_ref().map(|(_, message)| message),
             FormMode::Edited(stored) => Some(&stored.message),
         };
         self.form.read(values, stored, problems)
@@ -253,7 +253,12 @@ impl<M: Default + 'static> FormRequest<'_, M> {
     }
 
     /// The response to a form that could not be saved. `submitted` is the parsed form.
-    pub(crate) fn refused(self, values: FormValues, submitted: &M, error: ApiError) -> PageResult {
+    pub(crate) fn error_response(
+        self,
+        values: FormValues,
+        submitted: &M,
+        error: ApiError,
+    ) -> PageResult {
         match error {
             ApiError::Conflict { .. } => self.conflict_response(values, submitted),
             error => Ok(self.respond(&values, &field_problems(error)?)),
@@ -267,21 +272,22 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         };
         let current = (self.load)(self.ctx, &stored.id)?;
         let (from, to) = (current.name.as_str(), values.one("name").trim());
-        let over = self
-            .form
-            .changes((from, &current.message), (to, submitted), &self.lists());
-        if over.is_empty() {
+        let overwritten =
+            self.form
+                .changes((from, &current.message), (to, submitted), &self.lists());
+        if overwritten.is_empty() {
             // The concurrent edit saved the same values.
             return Ok(see_other(&current.page));
         }
         values.set("version", current.version.to_string());
-        let about = FormMode::Edited(current);
-        let form_request = Self {
-            mode: about,
-            ..self
-        };
+        let mode = FormMode::Edited(current);
+        let form_request = Self { mode, ..self };
         let page = form_request.page(&values, &Problems::none());
-        Ok(FormPage { over, ..page }.respond(&form_request.render_mode))
+        Ok(FormPage {
+            overwritten,
+            ..page
+        }
+        .respond(&form_request.render_mode))
     }
 }
 

@@ -14,7 +14,7 @@ use vigilmon_proto::v1;
 use super::form_values::{read, select_schedule};
 use crate::pages::forms::fields::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
-    look,
+    field_layout,
 };
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::heartbeats::path;
@@ -28,17 +28,17 @@ const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 #[rustfmt::skip] // One or two lines per field.
 const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [FieldLayout; 8] {
     [
-        look("name", "Name").like("nightly-backup").hint(name_hint),
-        look("kind", "Schedule").hint(schedule_hint)
+        field_layout("name", "Name").placeholder("nightly-backup").hint(name_hint),
+        field_layout("kind", "Schedule").hint(schedule_hint)
             .cases(&[("period", "Fixed interval"), ("cron", "Cron schedule")]),
-        look("every", "Interval").only_for("period").like("25h").suggest(&["1m", "5m", "1h", "25h", "8d"])
+        field_layout("every", "Interval").only_for("period").placeholder("25h").suggest(&["1m", "5m", "1h", "25h", "8d"])
             .hint("Maximum time between pings, such as 5m, 1h30m or 7d. For a daily job, 25h allows a one-hour margin."),
-        look("cron", "Cron expression").only_for("cron").like("0 2 * * *").short()
+        field_layout("cron", "Cron expression").only_for("cron").placeholder("0 2 * * *").short()
             .hint("Minute, hour, day of month, month, day of week."),
-        look("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
-        look("grace", "Grace period").like("none (10m for cron)")
+        field_layout("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
+        field_layout("grace", "Grace period").placeholder("none (10m for cron)")
             .hint("How late a ping can be before an incident opens."),
-        look("severity", "Severity").hint(""),
+        field_layout("severity", "Severity").hint(""),
         NOTIFY,
     ]
 }
@@ -47,11 +47,11 @@ const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [F
 const ADVANCED: Group = Group {
     title: "Advanced",
     fields: &[
-        look("max_run", "Maximum run time").like("no limit")
+        field_layout("max_run", "Maximum run time").placeholder("no limit")
             .hint("An incident opens if a run takes longer. The job must send a start ping."),
-        look("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
-        look("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
-        look("labels", "Labels").like("team=data")
+        field_layout("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
+        field_layout("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
+        field_layout("labels", "Labels").placeholder("team=data")
             .hint("One key=value pair per line. Used for routing and filtering."),
     ],
 };
@@ -108,13 +108,13 @@ pub(crate) async fn edit(
     Path(reference): Path<String>,
 ) -> PageResult {
     let stored = load(&ctx, &reference)?;
-    let asking = form_request(&pages, &ctx, render_mode, Some(stored));
+    let request = form_request(&pages, &ctx, render_mode, Some(stored));
     let mut values = FormValues::default();
-    if let FormMode::Edited(stored) = &asking.mode {
-        values = asking.filled(stored);
-        select_schedule(&asking.form, &stored.message, &mut values);
+    if let FormMode::Edited(stored) = &request.mode {
+        values = request.filled(stored);
+        select_schedule(&request.form, &stored.message, &mut values);
     }
-    Ok(asking.respond(&values, &Problems::none()))
+    Ok(request.respond(&values, &Problems::none()))
 }
 
 /// Updates a heartbeat, unless someone else changed it in the meantime.
@@ -125,8 +125,8 @@ pub(crate) async fn save(
     Path(reference): Path<String>,
     Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(asking, FormValues::from_pairs(sent)).await
+    let request = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(request, FormValues::from_pairs(sent)).await
 }
 
 fn form_request<'a>(
@@ -139,9 +139,9 @@ fn form_request<'a>(
         pages,
         ctx,
         render_mode,
-        here: "heartbeats",
+        nav_item: "heartbeats",
         list: Link::to("/heartbeats", "Heartbeats"),
-        can_try: false,
+        can_test: false,
         load,
         form: Form {
             table: &HEARTBEAT,
@@ -158,7 +158,7 @@ fn form_request<'a>(
                 heading: "New heartbeat",
                 form: HEARTBEAT_PATH.to_owned(),
                 kinds: kinds(HEARTBEAT_PATH),
-                like: None,
+                original: None,
             },
         },
     }
@@ -207,7 +207,7 @@ async fn handle_form(
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => form_request.refused(values, &spec, error),
+        Err(error) => form_request.error_response(values, &spec, error),
     }
 }
 

@@ -185,7 +185,7 @@ pub(super) fn bar_chart(pings: &[Ping], marks: &[Mark], open: &[OpenRun]) -> Bar
         counted(pings.len(), "ping"),
         counted(failed, "failure")
     );
-    Bars::drawn(all, label)
+    Bars::from_values(all, label)
 }
 
 /// Serves the stored body unchanged: text inline, binary data as a download.

@@ -244,7 +244,7 @@ struct BulkPage {
     /// The overview to return to.
     query: OverviewQuery,
     batch: Batch,
-    given: FormValues,
+    values: FormValues,
     problems: Problems,
     /// The result so far, if some monitors were changed.
     notice: Option<Notice>,
@@ -293,7 +293,7 @@ impl BulkPage {
             query: OverviewQuery::parse(values.one("view")),
             notice: batch.outcome.notice(batch.action),
             batch,
-            given: values,
+            values,
             problems,
             consequences,
         }
@@ -323,11 +323,15 @@ impl BulkPage {
     }
 
     fn removable_labels(&self) -> Vec<labels::Removable> {
-        labels::removable(&self.batch.pending, &self.given)
+        labels::removable(&self.batch.pending, &self.values)
     }
 
-    fn respond(&self, wanted: &RenderMode, status: StatusCode) -> Response {
-        (status, wanted.respond(&self.frame, self, &self.as_main())).into_response()
+    fn respond(&self, render_mode: &RenderMode, status: StatusCode) -> Response {
+        (
+            status,
+            render_mode.respond(&self.frame, self, &self.as_main()),
+        )
+            .into_response()
     }
 }
 
@@ -335,7 +339,7 @@ impl BulkPage {
 pub(crate) async fn form(
     State(pages): State<Pages>,
     viewer: Viewer,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Query(sent): Query<Vec<(String, String)>>,
 ) -> Response {
     let values = FormValues::from_pairs(sent);
@@ -343,7 +347,7 @@ pub(crate) async fn form(
     if let (Some(action), Ok(ctx)) = (action, Editor::try_from(&viewer)) {
         let (batch, problems) = Batch::selected(&ctx, action, &values);
         if !batch.pending.is_empty() || !problems.is_empty() {
-            return open(&pages, &ctx, &wanted, batch, values, problems);
+            return open(&pages, &ctx, &render_mode, batch, values, problems);
         }
     }
     // Such as after going back to the confirmation for monitors that are now deleted.
@@ -353,20 +357,20 @@ pub(crate) async fn form(
 fn open(
     pages: &Pages,
     ctx: &Editor,
-    wanted: &RenderMode,
+    render_mode: &RenderMode,
     batch: Batch,
     mut values: FormValues,
     problems: Problems,
 ) -> Response {
     values.set("for", crate::pages::alerts::silences::DEFAULT_DURATION);
-    BulkPage::new(pages, ctx, batch, values, problems).respond(wanted, StatusCode::OK)
+    BulkPage::new(pages, ctx, batch, values, problems).respond(render_mode, StatusCode::OK)
 }
 
 /// Applies an action. One that needs confirmation shows its form first.
 pub(crate) async fn submit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Form(sent): SubmittedForm,
 ) -> PageResult {
     let values = FormValues::from_pairs(sent);
@@ -377,7 +381,7 @@ pub(crate) async fn submit(
 
     let opens_form = action.has_form() && values.one("sure") != "yes" && !batch.pending.is_empty();
     if opens_form {
-        return Ok(open(&pages, &ctx, &wanted, batch, values, problems));
+        return Ok(open(&pages, &ctx, &render_mode, batch, values, problems));
     }
     if let Err(error) = batch.apply(&ctx, &values).await {
         problems = field_problems(error)?;
@@ -387,7 +391,7 @@ pub(crate) async fn submit(
         return Ok(see_other(&batch.outcome.link(action, &query)));
     }
     let page = BulkPage::new(&pages, &ctx, batch, values, problems);
-    Ok(page.respond(&wanted, StatusCode::UNPROCESSABLE_ENTITY))
+    Ok(page.respond(&render_mode, StatusCode::UNPROCESSABLE_ENTITY))
 }
 
 fn check_selection(count: usize) -> Problems {

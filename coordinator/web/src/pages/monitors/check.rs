@@ -44,7 +44,7 @@ struct RunRow {
     /// A JSON assertion to replace a keyword that failed only because of white space.
     suggested: Option<String>,
     /// The suggested assertion, if it is offered as a button in the form.
-    instead: Option<String>,
+    suggested_assertion: Option<String>,
     /// A hint that is shown as text instead of a button.
     hint: Option<String>,
     /// Whether the row is shown next to a form.
@@ -58,7 +58,7 @@ struct RunRow {
 pub(crate) async fn run(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
@@ -79,7 +79,7 @@ pub(crate) async fn run(
         ..Default::default()
     };
     let rows = api::monitor::check_from(&ctx, request, None)?;
-    let page = if wanted.part { ROWS } else { &page };
+    let page = if render_mode.part { ROWS } else { &page };
     Ok(streamed(page, rows, &ctx, false))
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn streamed(
         if is_form {
             shown.suggest(suggests);
             // All regions suggest the same assertion, so one button is enough.
-            suggests &= shown.instead.is_none();
+            suggests &= shown.suggested_assertion.is_none();
         }
         // Omit a row that fails to render.
         shown.render().unwrap_or_default()
@@ -132,7 +132,7 @@ impl RunRow {
             reason,
             suggested: observation
                 .and_then(|observation| white_space::suggested(&observation.hint)),
-            instead: None,
+            suggested_assertion: None,
             hint: None,
             is_form: false,
             timing: result.map(|result| Timing::of(result, result.took)),
@@ -146,7 +146,7 @@ impl RunRow {
         let at = self.facts.iter().position(|(name, _)| *name == HINT);
         let hint = at.map(|at| self.facts.remove(at).1);
         match self.suggested.take() {
-            Some(assertion) => self.instead = Some(assertion).filter(|_| as_button),
+            Some(assertion) => self.suggested_assertion = Some(assertion).filter(|_| as_button),
             None => self.hint = hint,
         }
     }

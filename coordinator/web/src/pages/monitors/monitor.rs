@@ -58,7 +58,7 @@ const INCIDENTS_SHOWN: usize = 10;
 struct RegionRow {
     vote: &'static str,
     name: String,
-    said: String,
+    summary: String,
     seen: Option<HtmlTime>,
     timing: Option<Timing>,
     bars: Bars,
@@ -125,7 +125,7 @@ struct MonitorPage {
     duration: HtmlTime,
     why: String,
     /// Whether no channel is notified when the monitor is down.
-    unheard: bool,
+    is_unrouted: bool,
     /// The open incident.
     incident: Option<String>,
     rule: String,
@@ -214,7 +214,7 @@ async fn build_page(
         since: HtmlTime::at(since),
         duration: HtmlTime::ongoing(since),
         why: why(&view, &directory),
-        unheard: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
+        is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
         every: duration::format(spec.interval),
@@ -246,13 +246,13 @@ async fn build_page(
 /// The last results, newest first.
 async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<RegionResult>> {
     let spec = &monitor.spec;
-    let wanted = BARS * spec.regions.len();
+    let needed = BARS * spec.regions.len();
     let back = spec
         .interval
         .saturating_mul(u32::try_from(BARS).unwrap_or(u32::MAX));
     // Some scheduled checks are skipped, so look further back.
     let from = now - back.saturating_mul(2).min(LOOK_BACK);
-    let limit = wanted.min(RESULTS_MAX);
+    let limit = needed.min(RESULTS_MAX);
     ctx.results(monitor, None, (from, Time::FAR_FUTURE), limit)
         .await
 }
@@ -287,7 +287,7 @@ fn regions(
         RegionRow {
             vote: vote(region.standing),
             name: directory.display_name(&region.region),
-            said: region_summary(region),
+            summary: region_summary(region),
             seen: region.age.map(|age| HtmlTime::ago(now - age)),
             timing: own.first().map(|newest| Timing::of(newest, longest)),
             bars: Bars::of(own, longest),

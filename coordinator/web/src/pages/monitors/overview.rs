@@ -57,7 +57,7 @@ struct OverviewPage {
     heartbeats: Option<Summary>,
     query: OverviewQuery,
     wall_link: String,
-    around: ListControls,
+    list_controls: ListControls,
     controls: Controls,
     /// The uptime period in words.
     period: &'static str,
@@ -79,8 +79,8 @@ pub(crate) async fn page(
     let sections = rows::sections(&ctx, &query, &selection).await?;
     let first_steps = FirstSteps::of(&ctx).await;
     let controls = Controls::new(&ctx.resources(), &query);
-    let mut around = ListControls::new(&query.list_filter(), &selection.selected);
-    around.pager.unit = query.group.is_some().then_some("groups");
+    let mut list_controls = ListControls::new(&query.list_filter(), &selection.selected);
+    list_controls.pager.unit = query.group.is_some().then_some("groups");
     let subject = match query.is_filtered() {
         true => "matching monitor",
         false => "monitor",
@@ -88,14 +88,18 @@ pub(crate) async fn page(
     let page = OverviewPage {
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
-        verdict: if around.exist == 0 && frame.wrong() > 0 {
+        verdict: if list_controls.unfiltered_count == 0 && frame.down_or_late() > 0 {
             let total = frame.heartbeats.iter().sum();
             heartbeats::verdict(&frame.heartbeats, total, "heartbeat")
         } else {
-            verdict(&selection.selected.counts, around.exist, subject)
+            verdict(
+                &selection.selected.counts,
+                list_controls.unfiltered_count,
+                subject,
+            )
         },
         heartbeats: heartbeats::summary(&frame.heartbeats),
-        around,
+        list_controls,
         controls,
         period: uptime::PERIOD_LABELS[query.period],
         wall_link: query.filters().link("/wall"),
@@ -109,14 +113,18 @@ pub(crate) async fn page(
 }
 
 /// The page heading: the worst state, and how many monitors have it.
-pub(crate) fn verdict(counts: &[usize], exist: usize, noun: &str) -> (&'static str, String) {
+pub(crate) fn verdict(
+    counts: &[usize],
+    unfiltered_count: usize,
+    noun: &str,
+) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| count_phrase(count, total, noun);
     let [down, failing, degraded, unknown, up, _] = counts else {
         return ("unknown", String::new());
     };
     match () {
-        () if exist == 0 => ("unknown", "No monitors configured".to_owned()),
+        () if unfiltered_count == 0 => ("unknown", "No monitors configured".to_owned()),
         () if total == 0 => ("unknown", "No matching monitors".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
         () if *failing > 0 => (
@@ -136,18 +144,18 @@ mod tests {
 
     #[test]
     fn the_headline_reports_the_worst_status() {
-        let said = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
-        assert_eq!(said([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");
-        assert_eq!(said([3, 0, 0, 0, 0, 0]), "All monitors are down");
-        assert_eq!(said([0, 0, 0, 0, 1, 0]), "The monitor is up");
+        let headline_for = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
+        assert_eq!(headline_for([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");
+        assert_eq!(headline_for([3, 0, 0, 0, 0, 0]), "All monitors are down");
+        assert_eq!(headline_for([0, 0, 0, 0, 1, 0]), "The monitor is up");
         assert_eq!(
-            said([0, 2, 1, 0, 2, 0]),
+            headline_for([0, 2, 1, 0, 2, 0]),
             "2 of 5 monitors are failing in some regions"
         );
-        assert_eq!(said([0; 6]), "No monitors configured");
+        assert_eq!(headline_for([0; 6]), "No monitors configured");
         assert_eq!(verdict(&[0; 6], 3, "monitor").1, "No matching monitors");
         let found = verdict(&[0, 0, 0, 0, 1, 0], 3, "matching monitor").1;
         assert_eq!(found, "The matching monitor is up");
-        assert_eq!(said([0, 0, 0, 0, 0, 2]), "All monitors are paused");
+        assert_eq!(headline_for([0, 0, 0, 0, 0, 2]), "All monitors are paused");
     }
 }

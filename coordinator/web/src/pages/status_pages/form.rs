@@ -12,7 +12,7 @@ use vigilmon_proto::v1;
 
 use super::{LIST, path};
 use crate::pages::forms::fields::{
-    Form, FormValues, Group, Layout, SubmittedForm, look, watched_names,
+    Form, FormValues, Group, Layout, SubmittedForm, field_layout, watched_names,
 };
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -28,14 +28,14 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                look("title", "Title").like("Acme").short().hint("Shown at the top of the page."),
-                look("name", "URL slug")
-                    .like("acme")
+                field_layout("title", "Title").placeholder("Acme").short().hint("Shown at the top of the page."),
+                field_layout("name", "URL slug")
+                    .placeholder("acme")
                     .derived_from("title")
                     .short()
                     .hint("Lowercase letters (a-z), digits and hyphens."),
-                look(ENTRIES, "Entries")
-                    .like("my-site=Website")
+                field_layout(ENTRIES, "Entries")
+                    .placeholder("my-site=Website")
                     .watched()
                     .hint(
                         "One monitor or heartbeat per line. Use my-api=Public API to set a display name, or \
@@ -46,12 +46,12 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "Appearance and language",
             fields: &[
-                look("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
-                look("accent", "Accent color")
-                    .like("#1f5f8b")
+                field_layout("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
+                field_layout("accent", "Accent color")
+                    .placeholder("#1f5f8b")
                     .colour()
                     .hint("Background color of the header. The title is white."),
-                look("language", "Language")
+                field_layout("language", "Language")
                     .option_labels(&[
                         ("en", "English"),
                         ("de", "Deutsch"),
@@ -64,23 +64,23 @@ static LAYOUT: Layout = Layout {
         },
         Group {
             title: "Password protection",
-            fields: &[look(PASSWORD, "Password")
+            fields: &[field_layout(PASSWORD, "Password")
                 .password()
                 .hint("Visitors must enter it to view the page, its feed and its badges. Without one, the page is public.")],
         },
         Group {
             title: "Email subscriptions",
             fields: &[
-                look("subscriptions", "Let visitors subscribe")
+                field_layout("subscriptions", "Let visitors subscribe")
                     .hint("Subscribers receive posts, maintenance announcements and outages. Requires an SMTP server."),
-                look("notify_after", "Notify after")
+                field_layout("notify_after", "Notify after")
                     .hint("How long an outage must last before subscribers are notified, from 0s to 24h."),
             ],
         },
         Group {
             title: "Advanced",
-            fields: &[look("host", "Custom domain")
-                .like("status.example.com")
+            fields: &[field_layout("host", "Custom domain")
+                .placeholder("status.example.com")
                 .hint("This hostname serves only the status page, not the dashboard.")],
         },
     ],
@@ -137,8 +137,8 @@ pub(crate) async fn save(
     Path(reference): Path<String>,
     Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(asking, FormValues::from_pairs(sent)).await
+    let request = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(request, FormValues::from_pairs(sent)).await
 }
 
 /// The form of a new page, or of a stored one.
@@ -152,9 +152,9 @@ fn form_request<'a>(
         pages,
         ctx,
         render_mode,
-        here: "status-pages",
+        nav_item: "status-pages",
         list: Link::to(LIST, "Status pages"),
-        can_try: false,
+        can_test: false,
         load,
         form: Form {
             table: &STATUS_PAGE,
@@ -167,7 +167,7 @@ fn form_request<'a>(
                 heading: "New status page",
                 form: "/new/status-page".to_owned(),
                 kinds: Vec::new(),
-                like: None,
+                original: None,
             },
         },
     }
@@ -219,6 +219,6 @@ async fn handle_form(
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => form_request.refused(values, &page, error),
+        Err(error) => form_request.error_response(values, &page, error),
     }
 }

@@ -77,7 +77,7 @@ pub(crate) struct PostForm {
 
 impl PostForm {
     /// The errors of a field.
-    fn wrong(&self, field: &str) -> String {
+    fn field_error(&self, field: &str) -> String {
         let all = self.problems.as_slice().iter();
         let own = all.filter(|one| one.field == field).map(format_problem);
         own.collect::<Vec<_>>().join("\n")
@@ -91,7 +91,7 @@ struct DetailPage {
     row: Row,
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
-    written: PostForm,
+    post_form: PostForm,
     /// Newest first.
     posts: Vec<PostRow>,
 }
@@ -110,12 +110,12 @@ pub(crate) async fn page(
 }
 
 impl DetailPage {
-    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut written: PostForm) -> Self {
-        if written.status.is_empty() {
+    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut post_form: PostForm) -> Self {
+        if post_form.status.is_empty() {
             // Default to the status of the open notice, or start a new notice.
             let last = open_notice(&one.posts).and_then(<[Post]>::last);
             let status = last.map_or(PostStatus::Investigating, |post| post.status);
-            status.as_str().clone_into(&mut written.status);
+            status.as_str().clone_into(&mut post_form.status);
         }
         let row = Row::of(ctx, one);
         Self {
@@ -123,7 +123,7 @@ impl DetailPage {
             snippets: snippets(&row.url, &one.page),
             row,
             entries: entries(ctx, one),
-            written,
+            post_form,
             posts: one.posts.iter().rev().map(PostRow::of).collect(),
         }
     }
@@ -198,16 +198,16 @@ pub(crate) async fn post(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Form(written): Form<PostForm>,
+    Form(post_form): Form<PostForm>,
 ) -> PageResult {
     let one = ctx.status_page(&reference)?;
     let mut known = PostStatus::ALL.into_iter();
-    let status = known.find(|status| status.as_str() == written.status);
+    let status = known.find(|status| status.as_str() == post_form.status);
     let posted = match status {
         Some(status) => {
             let post = v1::StatusPagePost {
                 status: v1::PostStatus::from(status).into(),
-                text: written.text.clone(),
+                text: post_form.text.clone(),
                 ..Default::default()
             };
             let request = request!(CreatePostRequest {
@@ -218,7 +218,7 @@ pub(crate) async fn post(
         }
         None => {
             let mut problems = Problems::none();
-            let message = format!("unknown post status `{}`", written.status);
+            let message = format!("unknown post status `{}`", post_form.status);
             problems.add("status", message, "select one of the listed statuses");
             Err(problems.into())
         }
@@ -228,11 +228,11 @@ pub(crate) async fn post(
         Err(error) => field_problems(error)?,
     };
     let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
-    let written = PostForm {
+    let post_form = PostForm {
         problems,
-        ..written
+        ..post_form
     };
-    let page = DetailPage::of(frame, &ctx, &one, written);
+    let page = DetailPage::of(frame, &ctx, &one, post_form);
     let page = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
 }

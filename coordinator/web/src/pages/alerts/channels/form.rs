@@ -21,39 +21,40 @@ use vigilmon_proto::v1;
 
 use super::{LIST, path};
 use crate::pages::forms::fields::{
-    FieldLayout, Form, FormValues, Group, Layout, SubmittedForm, look, title,
+    FieldLayout, Form, FormValues, Group, Layout, SubmittedForm, field_layout, title,
 };
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
 const MAIN: &[FieldLayout] = &[
-    look("name", "Name").like("on-call").hint(""),
-    look("slack.url", "Webhook URL")
-        .like("https://hooks.slack.com/services/…")
+    field_layout("name", "Name").placeholder("on-call").hint(""),
+    field_layout("slack.url", "Webhook URL")
+        .placeholder("https://hooks.slack.com/services/…")
         .hint("The URL of a Slack incoming webhook, or of a Slack-compatible service."),
-    look("discord.url", "Webhook URL")
-        .like("https://discord.com/api/webhooks/…")
+    field_layout("discord.url", "Webhook URL")
+        .placeholder("https://discord.com/api/webhooks/…")
         .hint("In Discord: Edit Channel > Integrations > Webhooks > Copy Webhook URL."),
-    look("webhook.url", "URL")
-        .like("https://example.com/hooks/vigilmon")
+    field_layout("webhook.url", "URL")
+        .placeholder("https://example.com/hooks/vigilmon")
         .hint("Notifications are POST requests with a Standard Webhooks signature."),
-    look("email.to", "Recipients")
-        .like("ops@example.com")
+    field_layout("email.to", "Recipients")
+        .placeholder("ops@example.com")
         .hint("One email address per line."),
 ];
 
 const ADVANCED: &[FieldLayout] = &[
-    look("webhook.secret", "Signing secret")
-        .like("whsec_…")
+    field_layout("webhook.secret", "Signing secret")
+        .placeholder("whsec_…")
         .hint("Leave empty to generate a secret. It is shown only once."),
-    look("webhook.template", "Template")
-        .like("{\"text\": {{ title }}}")
+    field_layout("webhook.template", "Template")
+        .placeholder("{\"text\": {{ title }}}")
         .hint("Template for the request body. It is stored as a secret and not shown again."),
-    look("webhook.header", "Headers")
-        .like("Authorization: Bearer …")
+    field_layout("webhook.header", "Headers")
+        .placeholder("Authorization: Bearer …")
         .hint("One per line."),
-    look("tz", "Time zone").hint("Used for the times in notifications, such as Europe/Berlin."),
-    look("fallback", "Fallback channel")
+    field_layout("tz", "Time zone")
+        .hint("Used for the times in notifications, such as Europe/Berlin."),
+    field_layout("fallback", "Fallback channel")
         .channels()
         .hint("Receives a copy of notifications that this channel cannot deliver."),
 ];
@@ -64,17 +65,17 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
     for service in SERVICES {
         for setting in service.settings {
             let path = format!("{}.{}", service.name, setting.name).leak();
-            let field = look(path, setting.label);
+            let field = field_layout(path, setting.label);
             match setting.name == URL && !setting.is_required {
-                true => advanced.push(field.like(service.address)),
+                true => advanced.push(field.placeholder(service.address)),
                 false => main.push(field),
             }
         }
     }
     advanced.extend(ADVANCED);
-    let groups = [("", main), ("Advanced", advanced)].map(|(title, looks)| Group {
+    let groups = [("", main), ("Advanced", advanced)].map(|(title, field_layouts)| Group {
         title,
-        fields: looks.leak(),
+        fields: field_layouts.leak(),
     });
     Layout {
         groups: Vec::from(groups).leak(),
@@ -115,11 +116,11 @@ fn category(kind: &str) -> Category {
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(kind): Path<String>,
 ) -> Response {
     match kinds().find(|known| *known == kind) {
-        Some(kind) => channel_form(&pages, &ctx, wanted, kind, None).initial_response(),
+        Some(kind) => channel_form(&pages, &ctx, render_mode, kind, None).initial_response(),
         None => unknown("channel type"),
     }
 }
@@ -128,70 +129,80 @@ pub(crate) async fn new(
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(kind): Path<String>,
     Posted(sent): SubmittedForm,
 ) -> PageResult {
     let Some(kind) = kinds().find(|known| *known == kind) else {
         return Ok(unknown("channel type"));
     };
-    let asking = channel_form(&pages, &ctx, wanted, kind, None);
+    let request = channel_form(&pages, &ctx, render_mode, kind, None);
     let mut values = FormValues::from_pairs(sent);
     if values.take("do").as_deref() == Some(FILL) {
-        return Ok(asking.respond(&values, &Problems::none()));
+        return Ok(request.respond(&values, &Problems::none()));
     }
-    handle_submit(asking, None, values).await
+    handle_submit(request, None, values).await
 }
 
 /// The form, filled with a channel's settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let channel = api::channel::find(&ctx, &reference)?;
-    Ok(
-        channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel))
-            .initial_response(),
+    Ok(channel_form(
+        &pages,
+        &ctx,
+        render_mode,
+        channel.kind.as_str(),
+        Some(&channel),
     )
+    .initial_response())
 }
 
 /// Saves an edit, unless the channel was modified concurrently.
 pub(crate) async fn save(
     State(pages): State<Pages>,
     ctx: Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
     Posted(sent): SubmittedForm,
 ) -> PageResult {
     let channel = api::channel::find(&ctx, &reference)?;
-    let asking = channel_form(&pages, &ctx, wanted, channel.kind.as_str(), Some(&channel));
-    handle_submit(asking, Some(channel), FormValues::from_pairs(sent)).await
+    let request = channel_form(
+        &pages,
+        &ctx,
+        render_mode,
+        channel.kind.as_str(),
+        Some(&channel),
+    );
+    handle_submit(request, Some(channel), FormValues::from_pairs(sent)).await
 }
 
 /// The form for a new or stored channel.
 fn channel_form<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     kind: &'static str,
     edited: Option<&Channel>,
 ) -> FormRequest<'a, v1::Channel> {
     let new = |kind: &str| format!("/new/channel/{kind}");
     let title = |kind| Service::named(kind).map_or_else(|| title(kind), |it| it.title.to_owned());
     let link = |other: &'static str| Link {
-        here: other == kind,
+        is_current: other == kind,
         group: category(other).title(),
         ..Link::to(new(other), title(other))
     };
     FormRequest {
         pages,
         ctx,
-        render_mode: wanted,
-        here: "alerts",
+        render_mode,
+        nav_item: "alerts",
         list: Link::to(LIST, "Channels"),
-        can_try: false,
+        can_test: false,
         load: |ctx, id| Ok(stored(&api::channel::find(ctx, id)?)),
         form: Form {
             table: &CHANNEL,
@@ -204,7 +215,7 @@ fn channel_form<'a>(
                 heading: "New channel",
                 form: new(kind),
                 kinds: kinds().map(link).collect(),
-                like: None,
+                original: None,
             },
         },
     }
@@ -264,7 +275,7 @@ async fn handle_submit(
     };
     match saved {
         Ok(saved) => Ok(after_save(&form_request, edited.as_ref(), saved)),
-        Err(error) => form_request.refused(values, &channel, error),
+        Err(error) => form_request.error_response(values, &channel, error),
     }
 }
 

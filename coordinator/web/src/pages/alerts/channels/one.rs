@@ -48,7 +48,7 @@ struct ChannelPage {
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
-    wanted: RenderMode,
+    render_mode: RenderMode,
     Path(reference): Path<String>,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
@@ -70,7 +70,7 @@ pub(crate) async fn page(
         deliveries,
     };
     drop(directory);
-    Ok(wanted.respond(&page.frame, &page, &page.as_main()))
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// The labels and values of the settings that are not secrets, such as a recipient.

@@ -14,7 +14,7 @@ use vigilmon_proto::keys::ROUTE;
 use vigilmon_proto::v1;
 
 use super::LIST;
-use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, field_layout};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
@@ -23,32 +23,32 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                look("name", "Name").like("critical").hint(""),
-                look("to", "Channels").channels().hint("These channels are notified immediately."),
-                look("severity", "Severities").hint("Select none to match all severities."),
-                look("labels", "Labels")
-                    .like("team=web")
+                field_layout("name", "Name").placeholder("critical").hint(""),
+                field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
+                field_layout("severity", "Severities").hint("Select none to match all severities."),
+                field_layout("labels", "Labels")
+                    .placeholder("team=web")
                     .hint("Match only monitors and heartbeats with these labels. One key=value pair per line."),
             ],
         },
         Group {
             title: "Escalation",
-            fields: &[look("then", "Escalation steps").hint(
+            fields: &[field_layout("then", "Escalation steps").hint(
                 "Notify more channels if the incident is not acknowledged. Delays are measured from the start of \
                  the incident and must increase with each step. Separate channels with commas.",
             ),
-            look("remind", "Remind after")
-                .like("30m")
+            field_layout("remind", "Remind after")
+                .placeholder("30m")
                 .hint("Later reminders are sent at increasing intervals. Leave empty to disable.")],
         },
         Group {
             title: "Advanced",
             fields: &[
-                look("monitor", "Monitors and heartbeats")
-                    .like("my-site")
+                field_layout("monitor", "Monitors and heartbeats")
+                    .placeholder("my-site")
                     .hint("Match only these monitors and heartbeats. One name per line."),
-                look("event", "Events").hint("Select none to match all events except system."),
-                look("scope", "Scopes").hint("Select none to match only the global scope."),
+                field_layout("event", "Events").hint("Select none to match all events except system."),
+                field_layout("scope", "Scopes").hint("Select none to match only the global scope."),
             ],
         },
     ],
@@ -95,8 +95,8 @@ pub(crate) async fn save(
     Path(reference): Path<String>,
     Posted(sent): SubmittedForm,
 ) -> PageResult {
-    let asking = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(asking, FormValues::from_pairs(sent)).await
+    let request = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
+    handle_form(request, FormValues::from_pairs(sent)).await
 }
 
 /// The form of a new route, or of a stored one.
@@ -110,9 +110,9 @@ fn form_request<'a>(
         pages,
         ctx,
         render_mode,
-        here: "alerts",
+        nav_item: "alerts",
         list: Link::to(LIST, "Routing"),
-        can_try: false,
+        can_test: false,
         load,
         form: Form {
             table: &ROUTE,
@@ -125,7 +125,7 @@ fn form_request<'a>(
                 heading: "New route",
                 form: "/new/route".to_owned(),
                 kinds: Vec::new(),
-                like: None,
+                original: None,
             },
         },
     }
@@ -176,6 +176,6 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
     };
     match saved {
         Ok(saved) => Ok(see_other(&path(saved.id))),
-        Err(error) => form_request.refused(values, &route, error),
+        Err(error) => form_request.error_response(values, &route, error),
     }
 }

@@ -12,7 +12,7 @@ use vigilmon_proto::v1;
 
 use super::{DEFAULT_DURATION, LIST};
 use crate::pages::components::params::Params;
-use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, look};
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, field_layout};
 use crate::pages::forms::filter_form::watched_name;
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, field_problems, submit};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -23,34 +23,34 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                look("name", "Name").like("db-upgrade").hint(""),
-                look("scope", "Applies to")
+                field_layout("name", "Name").placeholder("db-upgrade").hint(""),
+                field_layout("scope", "Applies to")
                     .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
                     .hint("Notifications are held. Checks continue to run, and incidents still open."),
-                look("monitor", "Monitors and heartbeats").only_for("selected").watched().like("my-site")
+                field_layout("monitor", "Monitors and heartbeats").only_for("selected").watched().placeholder("my-site")
                     .hint("One name per line. Leave empty to select by label."),
-                look("labels", "Labels").only_for("selected").like("team=web")
+                field_layout("labels", "Labels").only_for("selected").placeholder("team=web")
                     .hint("Match only monitors and heartbeats with all of these labels. One key=value pair per line."),
-                look("at", "Start time").short().like("now").hint("Such as 22:00 or 2027-04-15 22:00."),
-                look("tz", "Time zone").short().time_zones()
+                field_layout("at", "Start time").short().placeholder("now").hint("Such as 22:00 or 2027-04-15 22:00."),
+                field_layout("tz", "Time zone").short().time_zones()
                     .hint("If daylight saving time skips or repeats a time, both interpretations are covered."),
-                look("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])
+                field_layout("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])
                     .hint("Such as 30m or 2h, at most 30d."),
-                look("until", "End time").short().hint("Instead of a duration. Same format as the start time."),
-                look("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
+                field_layout("until", "End time").short().hint("Instead of a duration. Same format as the start time."),
+                field_layout("every", "Repeat").choices(&[("", "Never"), ("daily", "Daily"), ("weekly", "Weekly")])
                     .hint("Weekly repeats on the weekday of the start."),
-                look("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
-                look("announce", "Announcement").multiline()
+                field_layout("reason", "Reason").hint("Optional. Shown in the dashboard and with the notifications that are held."),
+                field_layout("announce", "Announcement").multiline()
                     .hint("Optional. Shown on the status pages of the affected monitors. The name and the reason stay private."),
             ],
         },
         Group {
             title: "Advanced",
             fields: &[
-                look("cron", "Cron expression").short()
+                field_layout("cron", "Cron expression").short()
                     .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
-                look("severity", "Severities").hint("Select none to hold notifications of all severities."),
-                look("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
+                field_layout("severity", "Severities").hint("Select none to hold notifications of all severities."),
+                field_layout("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
             ],
         },
     ],
@@ -84,7 +84,7 @@ impl Kind {
             Self::Maintenance => Link::to("/new/maintenance", "Maintenance window"),
         };
         Link {
-            here: self == current,
+            is_current: self == current,
             ..link
         }
     }
@@ -143,9 +143,9 @@ impl<'a> SilenceForm<'a> {
             pages,
             ctx,
             render_mode,
-            here: "alerts",
+            nav_item: "alerts",
             list: Link::to(LIST, "Silences"),
-            can_try: false,
+            can_test: false,
             // Silences cannot be edited.
             load: |_, reference| Err(not_found(Object::Silence, reference)),
             form: Form {
@@ -157,7 +157,7 @@ impl<'a> SilenceForm<'a> {
                 heading,
                 form: kind.link(kind).path,
                 kinds: vec![Kind::Silence.link(kind), Kind::Maintenance.link(kind)],
-                like: None,
+                original: None,
             },
         };
         Self { form_request, kind }

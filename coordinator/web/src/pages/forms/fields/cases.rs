@@ -12,29 +12,29 @@ fn selected(selector: &FieldLayout, values: &FormValues) -> &'static str {
 }
 
 /// Whether the field belongs to a case that is not selected.
-pub(super) fn is_hidden(layout: &Layout, look: &FieldLayout, values: &FormValues) -> bool {
+pub(super) fn is_hidden(layout: &Layout, field_layout: &FieldLayout, values: &FormValues) -> bool {
     let selected = layout.selector().map(|(_, it)| selected(it, values));
-    !look.case.is_empty() && selected != Some(look.case)
+    !field_layout.case.is_empty() && selected != Some(field_layout.case)
 }
 
-pub(super) fn selector(look: &FieldLayout, values: &FormValues) -> Field {
+pub(super) fn selector(field_layout: &FieldLayout, values: &FormValues) -> Field {
     let choice = |(case, label): &(&str, &str)| Choice {
         value: (*case).to_owned(),
         name: (*label).to_owned(),
-        chosen: *case == selected(look, values),
+        chosen: *case == selected(field_layout, values),
     };
     Field {
-        name: look.path.to_owned(),
-        id: look.path.to_owned(),
-        label: look.label.to_owned(),
-        hint: look.hint.unwrap_or_default().to_owned(),
-        like: String::new(),
-        wrong: String::new(),
-        begins: false,
+        name: field_layout.path.to_owned(),
+        id: field_layout.path.to_owned(),
+        label: field_layout.label.to_owned(),
+        hint: field_layout.hint.unwrap_or_default().to_owned(),
+        placeholder: String::new(),
+        error: String::new(),
+        autofocus: false,
         derived_from: String::new(),
         wide: true,
         case: "",
         local_zone: false,
-        input: Input::Cases(look.option_labels.iter().map(choice).collect()),
+        input: Input::Cases(field_layout.option_labels.iter().map(choice).collect()),
     }
 }

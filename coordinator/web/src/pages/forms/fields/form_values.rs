@@ -82,7 +82,7 @@ impl FormValues {
             _ if texts.is_empty() => {}
             Widget::Line => self.set(path, texts.join(", ")),
             Widget::Lines => self.set_lines(path, texts),
-            Widget::Area | Widget::One | Widget::Several | Widget::Truth => {
+            Widget::TextArea | Widget::Select | Widget::MultiSelect | Widget::Checkbox => {
                 self.0.insert(path.to_owned(), texts);
             }
             Widget::Steps => {
@@ -123,7 +123,7 @@ impl FormValues {
                 let text = Some(self.one(path)).filter(|text| !text.trim().is_empty());
                 text.map(str::to_owned).into_iter().collect()
             }
-            Widget::Area | Widget::One | Widget::Several | Widget::Truth => {
+            Widget::TextArea | Widget::Select | Widget::MultiSelect | Widget::Checkbox => {
                 let texts = self.all(path).iter();
                 texts.filter(|text| !text.is_empty()).cloned().collect()
             }

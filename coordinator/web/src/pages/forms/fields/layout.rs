@@ -19,7 +19,7 @@ pub(crate) struct FieldLayout {
     pub(crate) path: &'static str,
     pub(crate) label: &'static str,
     /// An example value. If empty, the default is shown.
-    pub(crate) like: &'static str,
+    pub(crate) placeholder: &'static str,
     /// Overrides the key's help text.
     pub(crate) hint: Option<&'static str>,
     pub(crate) values: Values,
@@ -61,32 +61,32 @@ pub(crate) enum Values {
 pub(crate) const ANNOTATIONS: Group = Group {
     title: "Description and runbook",
     fields: &[
-        look("description", "Description")
+        field_layout("description", "Description")
             .multiline()
             .hint("Shown on incidents and in notifications, but never on status pages. Up to 1,000 characters."),
-        look("runbook_url", "Runbook URL")
-            .like("https://wiki.example.com/runbooks/api")
+        field_layout("runbook_url", "Runbook URL")
+            .placeholder("https://wiki.example.com/runbooks/api")
             .hint("A link to instructions for responding to an incident."),
     ],
 };
 
 /// The channels of a monitor or heartbeat.
-pub(crate) const NOTIFY: FieldLayout = look("notify", "Notify channels").channels();
+pub(crate) const NOTIFY: FieldLayout = field_layout("notify", "Notify channels").channels();
 
 /// The parents of a monitor or heartbeat.
 pub(crate) const DEPENDENCIES: Group = Group {
     title: "Dependencies",
-    fields: &[look("depends_on", "Depends on")
+    fields: &[field_layout("depends_on", "Depends on")
         .watched()
-        .like("router")
+        .placeholder("router")
         .hint("One monitor or heartbeat per line, up to 10. Notifications are held while one of them is down.")],
 };
 
-pub(crate) const fn look(path: &'static str, label: &'static str) -> FieldLayout {
+pub(crate) const fn field_layout(path: &'static str, label: &'static str) -> FieldLayout {
     FieldLayout {
         path,
         label,
-        like: "",
+        placeholder: "",
         hint: None,
         values: Values::FromKey,
         option_labels: &[],
@@ -97,8 +97,8 @@ pub(crate) const fn look(path: &'static str, label: &'static str) -> FieldLayout
 }
 
 impl FieldLayout {
-    pub(crate) const fn like(mut self, example: &'static str) -> Self {
-        self.like = example;
+    pub(crate) const fn placeholder(mut self, example: &'static str) -> Self {
+        self.placeholder = example;
         self
     }
 
@@ -188,18 +188,18 @@ impl FieldLayout {
 
 impl Layout {
     pub(super) fn has(&self, values: Values) -> bool {
-        let mut looks = self.groups.iter().flat_map(|group| group.fields);
-        looks.any(|look| look.values == values)
+        let mut field_layouts = self.groups.iter().flat_map(|group| group.fields);
+        field_layouts.any(|field| field.values == values)
     }
 
     /// The radio buttons for the cases, with their position in the first group.
     pub(super) fn selector(&self) -> Option<(usize, &'static FieldLayout)> {
-        let mut looks = self.groups.first()?.fields.iter().enumerate();
-        looks.find(|(_, look)| look.values == Values::Cases)
+        let mut field_layouts = self.groups.first()?.fields.iter().enumerate();
+        field_layouts.find(|(_, field_layout)| field_layout.values == Values::Cases)
     }
 
-    pub(super) fn look(&self, path: &str) -> Option<&'static FieldLayout> {
-        let mut looks = self.groups.iter().flat_map(|group| group.fields);
-        looks.find(|look| look.path == path)
+    pub(super) fn field(&self, path: &str) -> Option<&'static FieldLayout> {
+        let mut field_layouts = self.groups.iter().flat_map(|group| group.fields);
+        field_layouts.find(|field| field.path == path)
     }
 }

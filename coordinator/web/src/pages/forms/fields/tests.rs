@@ -10,24 +10,24 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                look("name", "Name"),
-                look("http.url", "URL").like("https://"),
+                field_layout("name", "Name"),
+                field_layout("http.url", "URL").placeholder("https://"),
             ],
         },
         Group {
             title: "Tell",
             fields: &[
-                look("notify", "Also tell").channels(),
-                look("to", "Tell").channels(),
-                look("fallback", "Fallback").channels(),
+                field_layout("notify", "Also tell").channels(),
+                field_layout("to", "Tell").channels(),
+                field_layout("fallback", "Fallback").channels(),
             ],
         },
         Group {
             title: "Page",
             fields: &[
-                look("monitors", "What it shows").watched(),
-                look("accent", "Colour").colour(),
-                look("language", "Language").option_labels(&[("de", "Deutsch")]),
+                field_layout("monitors", "What it shows").watched(),
+                field_layout("accent", "Colour").colour(),
+                field_layout("language", "Language").option_labels(&[("de", "Deutsch")]),
             ],
         },
     ],
@@ -76,8 +76,8 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
 }
 
 /// What a browser makes of a form that nobody changes.
-fn sent(given: &FormValues) -> FormValues {
-    let pairs = given.pairs();
+fn submitted(values: &FormValues) -> FormValues {
+    let pairs = values.pairs();
     let lines = |text: &str| form_values::normalize_line_endings(text).replace('\n', "\r\n");
     FormValues::from_pairs(
         pairs
@@ -95,11 +95,11 @@ fn every_key_comes_back<M: Default>(form: &Form<M>) {
         let texts: Vec<String> = sample(leaf.key).into_iter().map(str::to_owned).collect();
         assert_eq!(leaf.key.read(&texts, &mut stored), [], "{}", leaf.path);
     }
-    let given = sent(&form.filled("a name", &stored, &lists()));
+    let values = submitted(&form.filled("a name", &stored, &lists()));
     let mut problems = Problems::none();
-    let read = form.read(&given, Some(&stored), &mut problems);
+    let read = form.read(&values, Some(&stored), &mut problems);
     assert_eq!(problems.to_string(), "");
-    assert_eq!(given.one("name"), "a name");
+    assert_eq!(values.one("name"), "a name");
     for leaf in &leaves {
         assert_eq!(
             leaf.key.texts(&read),
@@ -109,7 +109,7 @@ fn every_key_comes_back<M: Default>(form: &Form<M>) {
         );
     }
     assert_eq!(form.changes(("a", &stored), ("a", &read), &lists()), []);
-    let shown = form.fields(&given, &lists(), &problems).to_string();
+    let shown = form.fields(&values, &lists(), &problems).to_string();
     for leaf in &leaves {
         assert!(
             shown.contains(&format!("name=\"{}", leaf.path)),
@@ -139,22 +139,22 @@ fn an_invalid_value_is_kept_and_reported_at_its_field() {
         ("labels", "a=1\r\nb"),
     ];
     let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
-    let given = FormValues::from_pairs(pairs.to_vec());
+    let values = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();
-    let spec = form.read(&given, None, &mut problems);
+    let spec = form.read(&values, None, &mut problems);
     assert!(matches!(spec.kind, Some(v1::monitor_spec::Kind::Http(_))));
     problems.add("http.json", "is wrong", "use --json '$.a == 1'");
     problems.add("spec", "is too long", "");
-    let fields = form.fields(&given, &lists(), &problems);
+    let fields = form.fields(&values, &lists(), &problems);
     assert_eq!(fields.others, ["spec: is too long"]);
     let shown = fields.to_string();
-    for wrong in [
+    for expected in [
         "id=\"every-wrong\"",
         "id=\"failures-wrong\"",
         "id=\"labels-wrong\"",
         "is wrong; use json &#39;$.a == 1&#39;",
     ] {
-        assert!(shown.contains(wrong), "{wrong}: {shown}");
+        assert!(shown.contains(expected), "{expected}: {shown}");
     }
     assert!(shown.contains("value=\"&#60;soon&#62;\""), "{shown}");
     assert_eq!(shown.matches("autofocus").count(), 1);
@@ -165,12 +165,12 @@ fn form_errors_mention_no_cli_flags_or_commands() {
     let form = form(&ROUTE, "");
     let pairs = [("then.after", "soon"), ("then.to", "boss")];
     let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
-    let given = FormValues::from_pairs(pairs.to_vec());
+    let values = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();
-    form.read(&given, None, &mut problems);
+    form.read(&values, None, &mut problems);
     let remedy = "add it first with `vigilmon channel add`";
     problems.add("to", "channel `boss` does not exist", remedy);
-    let shown = form.fields(&given, &lists(), &problems).to_string();
+    let shown = form.fields(&values, &lists(), &problems).to_string();
     assert!(shown.contains("enter a delay such as 15m"), "{shown}");
     assert!(shown.contains("add it first under Alerts"), "{shown}");
     assert!(!shown.contains("CHANNEL") && !shown.contains("vigilmon"));
@@ -201,15 +201,18 @@ fn a_changed_image_is_listed_without_its_data() {
         logo: logo.to_owned(),
         ..v1::StatusPage::default()
     };
-    let said = |from: &str, to: &str| {
+    let summary = |from: &str, to: &str| {
         let changes = form.changes(("a", &page(from)), ("a", &page(to)), &lists());
         let changes = changes.into_iter();
         changes.map(|one| (one.from, one.to)).collect::<Vec<_>>()
     };
     let pair = |a: &str, b: &str| vec![(a.to_owned(), b.to_owned())];
-    assert_eq!(said("data:1", "data:2"), pair("current image", "new image"));
-    assert_eq!(said("data:1", ""), pair("current image", "–"));
-    assert_eq!(said("data:1", "data:1"), []);
+    assert_eq!(
+        summary("data:1", "data:2"),
+        pair("current image", "new image")
+    );
+    assert_eq!(summary("data:1", ""), pair("current image", "–"));
+    assert_eq!(summary("data:1", "data:1"), []);
 }
 
 #[test]
@@ -242,14 +245,14 @@ fn changes_are_listed_with_names_and_without_secrets() {
         fallback: fallback.to_owned(),
         ..v1::Channel::default()
     };
-    let (stored, wanted) = (channel("…", ""), channel("https://hunter2", ID));
-    let changes = form.changes(("a", &stored), ("b", &wanted), &lists());
-    let said: Vec<String> = changes
+    let (stored, edited) = (channel("…", ""), channel("https://hunter2", ID));
+    let changes = form.changes(("a", &stored), ("b", &edited), &lists());
+    let summary: Vec<String> = changes
         .iter()
         .map(|one| format!("{}: {} → {}", one.field, one.from, one.to))
         .collect();
     assert_eq!(
-        said,
+        summary,
         ["Name: a → b", "Url: … → new value", "Fallback: – → on-call"]
     );
 }
@@ -268,11 +271,14 @@ fn passwords_and_keys_that_were_typed_are_not_repeated_as_changes() {
         )
     };
     let stored = spec(&[("http.basic", "ann:…"), ("http.header", "X-Api-Key: …")]);
-    let wanted = spec(&[
+    let edited = spec(&[
         ("http.basic", "ann:hunter2"),
         ("http.header", "X-Api-Key: hunter2\nAccept: */*"),
     ]);
-    let changes = form.changes(("a", &stored), ("a", &wanted), &lists());
-    let said: Vec<&str> = changes.iter().map(|one| one.to.as_str()).collect();
-    assert_eq!(said, ["X-Api-Key: new value, Accept: */*", "ann:new value"]);
+    let changes = form.changes(("a", &stored), ("a", &edited), &lists());
+    let summary: Vec<&str> = changes.iter().map(|one| one.to.as_str()).collect();
+    assert_eq!(
+        summary,
+        ["X-Api-Key: new value, Accept: */*", "ann:new value"]
+    );
 }

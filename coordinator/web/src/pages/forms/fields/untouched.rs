@@ -23,16 +23,16 @@ impl<M: Default + 'static> Form<M> {
         sent: &FormValues,
         filled: &FormValues,
     ) -> bool {
-        let widget = Widget::of(leaf.key, self.layout.look(&leaf.path));
+        let widget = Widget::of(leaf.key, self.layout.field(&leaf.path));
         let submitted = |values: &FormValues| {
             let texts = values.texts(&leaf.path, widget, leaf.key).into_iter();
             let texts = texts.map(|text| normalize_line_endings(&text).replace('\0', "\u{fffd}"));
             let mut texts: Vec<String> = texts.collect();
             match widget {
                 Widget::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
-                Widget::Several => texts.sort(),
-                Widget::One => texts.retain(|text| text != (leaf.key.default)(&M::default())),
-                Widget::Area | Widget::Lines | Widget::Truth | Widget::Steps => {}
+                Widget::MultiSelect => texts.sort(),
+                Widget::Select => texts.retain(|text| text != (leaf.key.default)(&M::default())),
+                Widget::TextArea | Widget::Lines | Widget::Checkbox | Widget::Steps => {}
             }
             texts
         };

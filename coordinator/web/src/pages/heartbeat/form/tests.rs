@@ -22,20 +22,20 @@ fn form() -> Form<v1::HeartbeatSpec> {
     }
 }
 
-fn sent(pairs: Pairs) -> FormValues {
+fn submitted(pairs: Pairs) -> FormValues {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     FormValues::from_pairs(pairs.iter().map(own).collect())
 }
 
 fn message(pairs: Pairs) -> v1::HeartbeatSpec {
-    read(&form(), sent(pairs), None, &mut Problems::none())
+    read(&form(), submitted(pairs), None, &mut Problems::none())
 }
 
 /// Validates the form as the API layer does.
-fn validate(given: &FormValues) -> Result<HeartbeatSpec, Problems> {
+fn validate(values: &FormValues) -> Result<HeartbeatSpec, Problems> {
     let mut problems = Problems::none();
-    let spec = read(&form(), given.clone(), None, &mut problems);
-    let draft = draft_noting(given.one("name"), &spec, &mut problems);
+    let spec = read(&form(), values.clone(), None, &mut problems);
+    let draft = draft_noting(values.one("name"), &spec, &mut problems);
     match draft.check(&Known::default()) {
         Ok(spec) => problems.or(spec),
         Err(found) => {
@@ -46,14 +46,14 @@ fn validate(given: &FormValues) -> Result<HeartbeatSpec, Problems> {
 }
 
 fn invalid_fields(pairs: Pairs) -> Vec<String> {
-    let problems = validate(&sent(pairs)).unwrap_err();
+    let problems = validate(&submitted(pairs)).unwrap_err();
     let problems = problems.as_slice().iter();
     problems.map(|one| one.field.clone()).collect()
 }
 
-fn render(given: &FormValues, problems: &Problems) -> String {
+fn render(values: &FormValues, problems: &Problems) -> String {
     let lists = FormOptions::of(&Resources::empty(), &NEW);
-    form().fields(given, &lists, problems).to_string()
+    form().fields(values, &lists, problems).to_string()
 }
 
 #[test]
@@ -77,13 +77,13 @@ fn all_problems_of_the_selected_schedule_are_reported() {
 
 #[test]
 fn empty_fields_use_the_defaults() {
-    let spec = validate(&sent(&CRON)).unwrap();
+    let spec = validate(&submitted(&CRON)).unwrap();
     let Schedule::Cron(cron) = &spec.schedule else {
         panic!("expected a cron schedule");
     };
     assert_eq!((cron.expression(), cron.time_zone()), ("0 3 * * *", "UTC"));
     assert_eq!((spec.grace, spec.max_run), (CRON_GRACE_DEFAULT, None));
-    let spec = validate(&sent(&[("name", "job"), ("every", "1h")])).unwrap();
+    let spec = validate(&submitted(&[("name", "job"), ("every", "1h")])).unwrap();
     assert_eq!(spec.grace, Duration::ZERO);
 }
 
@@ -95,18 +95,18 @@ fn the_browser_time_zone_never_replaces_that_of_a_cron_schedule() {
     assert!(empty.contains("<option value=\"Asia/Kathmandu\">"));
 
     let stored = message(&[&CRON[..], &[("grace", "10m")]].concat());
-    let mut given = form().filled("job", &stored, &FormOptions::default());
-    select_schedule(&form(), &stored, &mut given);
-    assert_eq!((given.one("tz"), given.one("grace")), ("UTC", "10m"));
-    let filled = render(&given, &none);
+    let mut values = form().filled("job", &stored, &FormOptions::default());
+    select_schedule(&form(), &stored, &mut values);
+    assert_eq!((values.one("tz"), values.one("grace")), ("UTC", "10m"));
+    let filled = render(&values, &none);
     assert!(filled.contains("value=\"cron\" checked") && !filled.contains("data-zone"));
 }
 
 #[test]
 fn a_pasted_crontab_line_gets_a_remedy_without_flags() {
     let line = "0 2 * * * root /usr/local/bin/job";
-    let given = sent(&[("name", "x"), ("kind", "cron"), ("cron", line)]);
-    let page = render(&given, &validate(&given).unwrap_err());
+    let values = submitted(&[("name", "x"), ("kind", "cron"), ("cron", line)]);
+    let page = render(&values, &validate(&values).unwrap_err());
     assert!(
         page.contains("a user and a command; use 0 2 * * *"),
         "{page}"
@@ -116,8 +116,8 @@ fn a_pasted_crontab_line_gets_a_remedy_without_flags() {
 #[test]
 fn a_conflict_lists_the_changes_by_label() {
     let stored = message(&[("every", "25h")]);
-    let wanted = message(&[&CRON[..], &[("post_only", "yes")]].concat());
-    let changes = form().changes(("job", &stored), ("job", &wanted), &FormOptions::default());
+    let edited = message(&[&CRON[..], &[("post_only", "yes")]].concat());
+    let changes = form().changes(("job", &stored), ("job", &edited), &FormOptions::default());
     let changes: Vec<_> = changes
         .iter()
         .map(|one| format!("{}: {} → {}", one.field, one.from, one.to))

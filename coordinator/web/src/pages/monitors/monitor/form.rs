@@ -93,7 +93,7 @@ impl MonitorType {
 /// Links to the forms of all monitor types and heartbeats. `current_path` is marked as current.
 pub(crate) fn kinds(current_path: &str) -> Vec<Link> {
     let link = |group, path: String, name: String| Link {
-        here: path == current_path,
+        is_current: path == current_path,
         group,
         ..Link::to(path, name)
     };
@@ -147,19 +147,19 @@ pub(crate) async fn duplicate(
     Path(reference): Path<String>,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
-    let like = Source::Duplicated(Arc::clone(&monitor));
-    let asking = form_request(
+    let original = Source::Duplicated(Arc::clone(&monitor));
+    let request = form_request(
         &pages,
         &ctx,
         render_mode,
         MonitorType::of(&monitor),
-        Some(&like),
+        Some(&original),
     );
-    let mut values = asking.filled(&stored(&ctx, &monitor));
+    let mut values = request.filled(&stored(&ctx, &monitor));
     let name = format!("{} copy", monitor.spec.name);
     let fits = name.chars().count() <= NAME_MAX;
     values.set("name", if fits { name } else { String::new() });
-    Ok(asking.respond(&values, &Problems::none()))
+    Ok(request.respond(&values, &Problems::none()))
 }
 
 /// Creates or tests a new monitor.
@@ -175,10 +175,10 @@ pub(crate) async fn add(
         return Ok(unknown("check type"));
     };
     // If the duplicated monitor was deleted, there are no secrets to copy.
-    let like = ctx.monitor(values.one("like")).ok();
-    let like = like.map(Source::Duplicated);
-    let asking = form_request(&pages, &ctx, render_mode, monitor_type, like.as_ref());
-    handle_form(asking, monitor_type, like, values).await
+    let original = ctx.monitor(values.one("like")).ok();
+    let original = original.map(Source::Duplicated);
+    let request = form_request(&pages, &ctx, render_mode, monitor_type, original.as_ref());
+    handle_form(request, monitor_type, original, values).await
 }
 
 /// The form, filled with the stored settings.
@@ -211,9 +211,9 @@ pub(crate) async fn save(
     let monitor = ctx.monitor(&reference)?;
     let monitor_type = MonitorType::of(&monitor);
     let edited = Source::Edited(monitor);
-    let asking = form_request(&pages, &ctx, render_mode, monitor_type, Some(&edited));
+    let request = form_request(&pages, &ctx, render_mode, monitor_type, Some(&edited));
     handle_form(
-        asking,
+        request,
         monitor_type,
         Some(edited),
         FormValues::from_pairs(sent),
@@ -229,26 +229,26 @@ fn form_request<'a>(
     monitor_type: MonitorType,
     source: Option<&Source>,
 ) -> FormRequest<'a, v1::MonitorSpec> {
-    let new = |kinds, like| FormMode::New {
+    let new = |kinds, original| FormMode::New {
         heading: "New monitor",
         form: monitor_type.path(),
         kinds,
-        like,
+        original,
     };
     FormRequest {
         pages,
         ctx,
         render_mode,
-        here: "monitor",
+        nav_item: "monitor",
         list: Link::to("/", "Overview"),
-        can_try: true,
+        can_test: true,
         load: |ctx, id| Ok(stored(ctx, &*ctx.monitor(id)?)),
         form: monitor_type.form(),
         mode: match source {
             Some(Source::Edited(monitor)) => FormMode::Edited(stored(ctx, monitor)),
-            Some(Source::Duplicated(like)) => {
-                let spec = stored(ctx, like).message;
-                new(Vec::new(), Some((like.id.to_string(), spec)))
+            Some(Source::Duplicated(original)) => {
+                let spec = stored(ctx, original).message;
+                new(Vec::new(), Some((original.id.to_string(), spec)))
             }
             None => new(kinds(&monitor_type.path()), None),
         },
@@ -316,7 +316,7 @@ async fn handle_form(
         Ok(()) => submit(&form_request, &values, complete, source).await,
         Err(error) => Err(error),
     };
-    response.or_else(|error| form_request.refused(values, &spec, error))
+    response.or_else(|error| form_request.error_response(values, &spec, error))
 }
 
 async fn submit(

@@ -8,7 +8,7 @@ use vigilmon_proto::keys::ValueType;
 use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
 
 use crate::pages::forms::fields::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, look, sentences, title,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, field_layout, sentences, title,
 };
 
 /// The name of the HTTP form that has the assertions on the body at the top.
@@ -17,18 +17,18 @@ pub(super) const KEYWORD: &str = "keyword";
 const INCIDENTS: Group = Group {
     title: "Regions and incidents",
     fields: &[
-        look("regions", "Regions").hint("Select none to use all existing regions."),
-        look("quorum", "Quorum")
+        field_layout("regions", "Regions").hint("Select none to use all existing regions."),
+        field_layout("quorum", "Quorum")
             .short()
             .hint("Regions that must agree: majority, any, all or a number."),
-        look("regional_after", "Regional incident delay")
+        field_layout("regional_after", "Regional incident delay")
             .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
-        look("failures", "Consecutive failures")
+        field_layout("failures", "Consecutive failures")
             .hint("Failed checks, one second apart, before a region votes down."),
-        look("successes", "Consecutive successes")
+        field_layout("successes", "Consecutive successes")
             .hint("Successful checks before a region votes up again."),
-        look("timeout", "Timeout")
-            .like("10s")
+        field_layout("timeout", "Timeout")
+            .placeholder("10s")
             .hint("Time limit for the entire check."),
     ],
 };
@@ -36,10 +36,10 @@ const INCIDENTS: Group = Group {
 const ADVANCED: Group = Group {
     title: "Advanced",
     fields: &[
-        look("invert", "Invert the result")
+        field_layout("invert", "Invert the result")
             .hint("The monitor is down while the check succeeds. Use this for a port that must stay closed."),
-        look("labels", "Labels")
-            .like("team=web")
+        field_layout("labels", "Labels")
+            .placeholder("team=web")
             .hint("One key=value pair per line. Used for routing and filtering."),
     ],
 };
@@ -65,7 +65,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         true => "",
         false => key.presentation.section,
     };
-    let looks = |title: &str| {
+    let field_layouts = |title: &str| {
         let keys = check_type.table.keys.iter();
         let mut keys: Vec<_> = keys.filter(|key| section(key) == title).collect();
         if !title.is_empty()
@@ -74,23 +74,23 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
             // Half-width fields share a row only if they are adjacent, so they follow the first one.
             keys[first..].sort_by_key(|key| !is_half_width(key));
         }
-        let looks = keys.into_iter().map(|key| field_layout(check_type, key));
-        looks.collect::<Vec<_>>()
+        let field_layouts = keys.into_iter().map(|key| key_layout(check_type, key));
+        field_layouts.collect::<Vec<_>>()
     };
     let example = match check_type.name {
         "http" => "my-site",
         _ => "my-server",
     };
-    let mut first = vec![look("name", "Name").like(example).hint("")];
-    first.extend(looks(""));
+    let mut first = vec![field_layout("name", "Name").placeholder(example).hint("")];
+    first.extend(field_layouts(""));
     first.extend([
-        look("every", "Interval")
-            .like("30s")
+        field_layout("every", "Interval")
+            .placeholder("30s")
             .check_interval()
             .hint("Time between checks in each region."),
-        look("down_after", "Alert after being down for")
+        field_layout("down_after", "Alert after being down for")
             .hint("Shorter outages are ignored. Example: 3m."),
-        look("severity", "Severity").hint("Severity of this monitor's incidents."),
+        field_layout("severity", "Severity").hint("Severity of this monitor's incidents."),
         NOTIFY,
     ]);
     let mut groups = vec![Group {
@@ -99,10 +99,10 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     }];
     for title in check_type.table.keys.iter().map(section) {
         if groups.iter().all(|group| group.title != title) {
-            let looks = looks(title).leak();
+            let field_layouts = field_layouts(title).leak();
             groups.push(Group {
                 title,
-                fields: looks,
+                fields: field_layouts,
             });
         }
     }
@@ -113,14 +113,14 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     }
 }
 
-fn field_layout(check_type: CheckType, key: &SpecKey) -> FieldLayout {
+fn key_layout(check_type: CheckType, key: &SpecKey) -> FieldLayout {
     let shown = &key.presentation;
     let path = format!("{}.{}", check_type.name, key.name);
     let hint = shown.hint.unwrap_or_else(|| sentences(key.help, "").leak());
     FieldLayout {
         short: shown.short,
-        ..look(path.leak(), label(key).leak())
-            .like(shown.example)
+        ..field_layout(path.leak(), label(key).leak())
+            .placeholder(shown.example)
             .hint(hint)
     }
 }
@@ -152,7 +152,11 @@ mod tests {
     fn the_required_oauth_fields_precede_the_optional_ones() {
         let mut groups = of("http").groups.iter();
         let oauth = groups.find(|group| group.title == "OAuth2").unwrap();
-        let paths: Vec<_> = oauth.fields.iter().map(|look| look.path).collect();
+        let paths: Vec<_> = oauth
+            .fields
+            .iter()
+            .map(|field_layout| field_layout.path)
+            .collect();
         assert_eq!(paths[..2], ["http.oauth_token_url", "http.oauth_client"]);
     }
 }

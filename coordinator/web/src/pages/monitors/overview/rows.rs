@@ -250,9 +250,9 @@ impl ExpiryTag {
 impl Votes {
     fn new(view: &View, name: &dyn Fn(&Region) -> String, title_max: usize) -> Self {
         let votes: Vec<_> = view.regions.iter().map(|one| vote(one.standing)).collect();
-        let part = |(wanted, title): (&str, &str)| {
+        let part = |(expected, title): (&str, &str)| {
             let regions = view.regions.iter();
-            let regions = regions.filter(|one| vote(one.standing) == wanted);
+            let regions = regions.filter(|one| vote(one.standing) == expected);
             let names: Vec<String> = regions.map(|one| name(&one.region)).collect();
             (!names.is_empty()).then(|| format!("{title}: {}", names.join(", ")))
         };

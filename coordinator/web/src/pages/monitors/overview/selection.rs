@@ -82,7 +82,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         }));
     }
     drop(statuses);
-    let exist = entries.len();
+    let unfiltered_count = entries.len();
     if query.is_filtered() {
         entries.retain(|entry| query.matches(&entry.listed.monitor));
     }
@@ -114,7 +114,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let selected = Selected {
         ids,
         counts: counts.to_vec(),
-        exist,
+        unfiltered_count,
         window,
     };
     Selection {

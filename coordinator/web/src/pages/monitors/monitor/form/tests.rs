@@ -1,6 +1,6 @@
 use super::*;
 
-fn given(pairs: &[(&str, &str)]) -> FormValues {
+fn values(pairs: &[(&str, &str)]) -> FormValues {
     let pairs = pairs
         .iter()
         .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
@@ -9,16 +9,16 @@ fn given(pairs: &[(&str, &str)]) -> FormValues {
 
 #[test]
 fn a_suggested_json_assertion_replaces_its_keyword() {
-    let mut given = given(&[
+    let mut values = values(&[
         (CONTAINS, "all is well\r\n\"status\": \"ok\""),
         (JSON, "$.version >= 2"),
     ]);
     let assertion = "$.status == \"ok\"";
-    apply_suggestion(&mut given, assertion);
-    assert_eq!(given.lines(CONTAINS), ["all is well"]);
-    assert_eq!(given.lines(JSON), ["$.version >= 2", assertion]);
-    apply_suggestion(&mut given, assertion);
-    assert_eq!(given.lines(JSON).len(), 2);
+    apply_suggestion(&mut values, assertion);
+    assert_eq!(values.lines(CONTAINS), ["all is well"]);
+    assert_eq!(values.lines(JSON), ["$.version >= 2", assertion]);
+    apply_suggestion(&mut values, assertion);
+    assert_eq!(values.lines(JSON).len(), 2);
 }
 
 #[test]
