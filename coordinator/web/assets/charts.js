@@ -1,7 +1,7 @@
-// Charts of response times by keyboard: each is one stop of Tab, and arrow keys move through its points.
+// Keyboard navigation for response time charts. Each chart is one tab stop, and the arrow keys select a point.
 
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, Home: -Infinity, End: Infinity };
-// The index of the point that is read in the focused chart.
+// The index of the selected point in the focused chart.
 let at = 0;
 
 function move(chart, step) {

@@ -1,6 +1,6 @@
-// The demonstration's page: shows what the coordinator streams, and asks it to break and mend.
-// What is shown changes in place, so that ages tick without a jump, a selection stays, and a
-// screen reader is told only when the verdict changes.
+// The demo page: renders the coordinator's event stream and sends requests to break and restore the site. Updates
+// happen in place, which avoids layout shifts and preserves the text selection. Screen readers announce only changes
+// of the verdict.
 
 const at = (id) => document.getElementById(id);
 
@@ -39,7 +39,7 @@ function age(seconds) {
   return seconds < 3600 ? `${Math.floor(seconds / 60)} min ago` : `${Math.floor(seconds / 3600)} h ago`;
 }
 
-// Makes a list show `items`, each in the element that its key had before.
+// Renders `items` into a list, reusing elements by key.
 function fill(list, template, items, key, show, nothing) {
   const before = new Map([...list.children].map((element) => [element.dataset.key, element]));
   const after = items.map((item) => {
@@ -134,7 +134,7 @@ function verdict(monitors) {
   return ["up", "All monitors are up"];
 }
 
-// For whom the site is broken: nobody "", one region, or all; null while that is not known.
+// Where the site is broken: nowhere (""), in one region, or in all. Null if unknown.
 let broken = null;
 let one = "";
 

@@ -1,2 +1,2 @@
-// Follows the sign-in link that was opened. Programs that look at links run no scripts.
+// Completes the sign-in. Link scanners run no scripts, so they do not consume the link.
 document.getElementById("enter").submit();

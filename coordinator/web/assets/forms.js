@@ -1,4 +1,4 @@
-// What forms do for whoever fills them in. Without scripts all of it is a text to be typed.
+// Progressive enhancements for forms. Without scripts, these controls are plain text fields.
 
 const MARKS = /\p{M}/gu;
 const OTHERS = /[^a-z0-9]+/g;
@@ -12,7 +12,7 @@ function made(name, properties, attributes = {}) {
   return element;
 }
 
-// Says at once what is wrong with a field; an empty text takes that back.
+// Shows a field's validation error immediately. An empty string clears it.
 function wrong(field, text) {
   const id = `${field.id}-wrong`;
   let said = document.getElementById(id);
@@ -26,7 +26,7 @@ function wrong(field, text) {
   field.setAttribute("aria-describedby", `${id} ${field.id}-hint`);
 }
 
-// The name in a URL, made of a title while nobody typed another: "Über uns" is "uber-uns".
+// Derives the slug from the title until the user edits it: "Über uns" becomes "uber-uns".
 function slug(title) {
   const plain = title.normalize("NFKD").replace(MARKS, "").replaceAll("ß", "ss").toLowerCase();
   return plain.replace(OTHERS, "-").slice(0, 60).replace(ENDS, "");
@@ -41,7 +41,7 @@ for (const field of document.querySelectorAll("input[data-made-of]")) {
   });
 }
 
-// Names that can be added to a list, each offered while it is not on it.
+// Suggests names that are not in the list yet.
 for (const offered of document.querySelectorAll("[data-adds-to]")) {
   const list = document.getElementById(offered.dataset.addsTo);
   const names = [...offered.querySelectorAll("li")];
@@ -65,7 +65,7 @@ for (const offered of document.querySelectorAll("[data-adds-to]")) {
   show();
 }
 
-// A picture is chosen as a file; what is sent is its text.
+// An image is selected as a file and submitted as a data URL.
 for (const text of document.querySelectorAll("input[data-image-max]")) {
   const most = Number(text.dataset.imageMax);
   const file = made("input", { type: "file", accept: ".svg,.png", id: text.id });
@@ -87,7 +87,7 @@ for (const text of document.querySelectorAll("input[data-image-max]")) {
   show(text.value);
   const refuse = (why) => {
     wrong(file, why);
-    // The form waits until another one is chosen.
+    // Blocks submission until another file is selected.
     file.setCustomValidity(why);
   };
   none.addEventListener("click", () => {
@@ -109,7 +109,7 @@ for (const text of document.querySelectorAll("input[data-image-max]")) {
   });
 }
 
-// A colour is picked, or typed beside the picker.
+// Keeps the color picker and its text field in sync.
 for (const text of document.querySelectorAll("input[data-colour]")) {
   const picker = made("input", { type: "color" }, { "aria-label": "Choose a color" });
   const both = made("div", { className: "colour" });

@@ -29,7 +29,7 @@ switcher?.addEventListener("keydown", (event) => {
   switcher.querySelector("summary").focus();
 });
 
-// A row of a list leads where its name does; a selection of text is left alone.
+// A click on a row follows its link, unless text is selected.
 document.addEventListener("click", (event) => {
   const row = event.target.closest(".list > li");
   const link = row?.querySelector("a.name");
@@ -41,7 +41,7 @@ localize(document);
 nameZone(document.getElementById("zone"));
 setInterval(() => localize(main), 1000);
 
-// Run now: each region's answer as it comes.
+// Run now: streams each region's result.
 document.addEventListener("submit", async (event) => {
   const form = event.target.closest("form[data-run]");
   if (!form) return;
@@ -93,7 +93,7 @@ document.addEventListener("submit", (event) => {
   submitChecked(form, () => form.requestSubmit(event.submitter));
 });
 
-// Copies the text of an element; where the browser does not let us, selects it.
+// Copies an element's text, or selects it if the clipboard is unavailable.
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("button[data-copy]");
   if (!button) return;
@@ -107,11 +107,11 @@ document.addEventListener("click", async (event) => {
   }
 });
 
-// The time zone of whoever begins to fill in a form, unless they say another.
+// Defaults to the browser's time zone.
 const zone = document.querySelector("input[data-zone]");
 if (zone && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
 
-// Takes what was typed along to the form of another kind.
+// Carries the input over to the form of another type.
 document.addEventListener("click", (event) => {
   const link = event.target.closest(".kinds a[data-takes-along]");
   const form = document.getElementById("form");

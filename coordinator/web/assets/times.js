@@ -1,4 +1,4 @@
-// Times: the server writes UTC, here they become the reader's, and ages grow by themselves.
+// Converts the server's UTC times to local time and keeps relative times current.
 
 const two = (number) => String(number).padStart(2, "0");
 
@@ -9,7 +9,7 @@ function span(seconds) {
   return `${Math.floor(seconds / 86400)} d`;
 }
 
-// Only of what may lie ahead it is said that it does: clocks differ.
+// Clock skew can put a past event in the future, so "in ..." requires `mayLieAhead`.
 function age(seconds, mayLieAhead) {
   if (mayLieAhead && seconds <= -1) return `in ${span(-seconds)}`;
   return seconds < 1 ? "just now" : `${span(seconds)} ago`;
@@ -29,7 +29,7 @@ function local(time) {
   return time.toLocaleString([], today ? clock : { year: "numeric", month: "short", day: "numeric", ...clock });
 }
 
-// Of all times below an element.
+// Localizes all times within `root`.
 export function localize(root) {
   for (const element of root.querySelectorAll("time[datetime]")) {
     const utc = element.dateTime;

@@ -11,7 +11,7 @@ const REFRESH_EVERY = 60000;
 // The coordinator renders a page at least once a minute. An older one is a proxy's fallback copy.
 const AGE_MAX = 150000;
 
-// The server writes UTC; here times become the reader's.
+// Converts the server's UTC times to local time.
 function localize() {
   const style = { dateStyle: "medium", timeStyle: "short", hourCycle: "h23" };
   for (const time of root.querySelectorAll("time")) {

@@ -50,7 +50,7 @@ fn render(
     part.render().unwrap()
 }
 
-/// All `d` of the paths of a class.
+/// The `d` attributes of all paths with a class.
 fn paths(html: &str, class: &str) -> Vec<String> {
     let start = format!("<path class=\"{class}\" d=\"");
     let behind = html.split(start.as_str()).skip(1);
@@ -123,7 +123,7 @@ fn the_scale_uses_round_numbers_with_units() {
     assert!(scale(Duration::MAX).1 >= 1);
 }
 
-/// An incident that began so many hours ago.
+/// An incident that started the given number of hours ago.
 fn incident(scope: Scope, named: &[&Region], hours: u32) -> IncidentLog {
     let facts = MonitorFacts {
         id: MonitorId::from_bytes([1; 16]),
@@ -164,7 +164,7 @@ fn even_short_outages_shade_the_affected_regions() {
     let incidents = [
         closed(incident(Scope::Global, &[], 1000), minutes(5)),
         closed(incident(Scope::Regional, &[&regions[1].0], 500), DAY * 2),
-        // Long over.
+        // Resolved long ago.
         closed(incident(Scope::Global, &[], 24 * 200), minutes(60)),
     ];
     let html = render(quarter, &regions, &Points::new(), &incidents);

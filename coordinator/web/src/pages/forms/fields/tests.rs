@@ -51,7 +51,7 @@ fn lists() -> FormOptions {
     }
 }
 
-/// Texts that are hard to keep.
+/// Sample values that are difficult to round-trip.
 fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
     match &key.value {
         ValueType::Basic(_) => vec!["ann:a:b "],
@@ -75,7 +75,7 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
     }
 }
 
-/// What a browser makes of a form that nobody changes.
+/// The values that a browser submits for an unchanged form.
 fn submitted(values: &FormValues) -> FormValues {
     let pairs = values.pairs();
     let lines = |text: &str| form_values::normalize_line_endings(text).replace('\n', "\r\n");
@@ -225,7 +225,7 @@ fn an_empty_form_uses_and_shows_the_defaults() {
     let shown = form.fields(&FormValues::default(), &lists(), &problems);
     assert!(
         !shown.groups.iter().skip(1).any(|group| group.open),
-        "it is calm"
+        "optional groups start collapsed"
     );
     let shown = shown.to_string();
     assert!(shown.contains("placeholder=\"majority\""), "{shown}");
