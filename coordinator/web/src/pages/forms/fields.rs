@@ -28,7 +28,7 @@ mod layout;
 mod password;
 mod untouched;
 
-pub(crate) use form_values::{FormValues, SubmittedForm};
+pub(crate) use form_values::FormValues;
 pub(crate) use layout::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, field_layout,
 };

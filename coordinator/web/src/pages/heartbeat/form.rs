@@ -1,6 +1,5 @@
 //! The form for creating and editing a heartbeat.
 
-use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use vigilmon_api::api;
@@ -13,8 +12,7 @@ use vigilmon_proto::v1;
 
 use super::form_values::{read, select_schedule};
 use crate::pages::forms::fields::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, SubmittedForm,
-    field_layout,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, field_layout,
 };
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::heartbeats::path;
@@ -91,13 +89,9 @@ pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
-    handle_form(
-        form_request(&pages, &ctx, render_mode, None),
-        FormValues::from_pairs(sent),
-    )
-    .await
+    handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 
 /// The form, filled with the stored settings.
@@ -123,10 +117,10 @@ pub(crate) async fn save(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let request = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(request, FormValues::from_pairs(sent)).await
+    handle_form(request, values).await
 }
 
 fn form_request<'a>(

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::Form;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -22,7 +21,7 @@ use vigilmon_common::references::Edit;
 use vigilmon_proto::convert;
 
 use super::overview::OverviewQuery;
-use crate::pages::forms::fields::{FormValues, SubmittedForm, format_problem};
+use crate::pages::forms::fields::{FormValues, format_problem};
 use crate::pages::forms::form_page;
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
@@ -371,9 +370,8 @@ pub(crate) async fn submit(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    Form(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
-    let values = FormValues::from_pairs(sent);
     let Some(action) = Action::parse(values.one("do")) else {
         return Ok(unknown("action"));
     };

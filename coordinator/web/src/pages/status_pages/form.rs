@@ -1,6 +1,5 @@
 //! The form for creating and editing a status page.
 
-use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use vigilmon_api::api;
@@ -11,9 +10,7 @@ use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
-use crate::pages::forms::fields::{
-    Form, FormValues, Group, Layout, SubmittedForm, field_layout, watched_names,
-};
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout, watched_names};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
@@ -110,13 +107,9 @@ pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
-    handle_form(
-        form_request(&pages, &ctx, render_mode, None),
-        FormValues::from_pairs(sent),
-    )
-    .await
+    handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 
 /// The form, filled with the stored settings.
@@ -135,10 +128,10 @@ pub(crate) async fn save(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let request = form_request(&pages, &ctx, render_mode, Some(load(&ctx, &reference)?));
-    handle_form(request, FormValues::from_pairs(sent)).await
+    handle_form(request, values).await
 }
 
 /// The form of a new page, or of a stored one.

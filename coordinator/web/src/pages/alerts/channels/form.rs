@@ -4,7 +4,6 @@
 use std::sync::LazyLock;
 
 use askama::Template;
-use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use vigilmon_api::api;
@@ -21,7 +20,7 @@ use vigilmon_proto::v1;
 
 use super::{LIST, path};
 use crate::pages::forms::fields::{
-    FieldLayout, Form, FormValues, Group, Layout, SubmittedForm, field_layout, title,
+    FieldLayout, Form, FormValues, Group, Layout, field_layout, title,
 };
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
@@ -131,13 +130,12 @@ pub(crate) async fn add(
     ctx: Editor,
     render_mode: RenderMode,
     Path(kind): Path<String>,
-    Posted(sent): SubmittedForm,
+    mut values: FormValues,
 ) -> PageResult {
     let Some(kind) = kinds().find(|known| *known == kind) else {
         return Ok(unknown("channel type"));
     };
     let request = channel_form(&pages, &ctx, render_mode, kind, None);
-    let mut values = FormValues::from_pairs(sent);
     if values.take("do").as_deref() == Some(FILL) {
         return Ok(request.respond(&values, &Problems::none()));
     }
@@ -168,7 +166,7 @@ pub(crate) async fn save(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let channel = api::channel::find(&ctx, &reference)?;
     let request = channel_form(
@@ -178,7 +176,7 @@ pub(crate) async fn save(
         channel.kind.as_str(),
         Some(&channel),
     );
-    handle_submit(request, Some(channel), FormValues::from_pairs(sent)).await
+    handle_submit(request, Some(channel), values).await
 }
 
 /// The form for a new or stored channel.

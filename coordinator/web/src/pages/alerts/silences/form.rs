@@ -1,6 +1,5 @@
 //! The forms that create a silence or a maintenance window.
 
-use axum::Form as Posted;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::silence::{create, validate_create};
@@ -12,7 +11,7 @@ use vigilmon_proto::v1;
 
 use super::{DEFAULT_DURATION, LIST};
 use crate::pages::components::params::Params;
-use crate::pages::forms::fields::{Form, FormValues, Group, Layout, SubmittedForm, field_layout};
+use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::filter_form::watched_name;
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, field_problems, submit};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -112,20 +111,20 @@ pub(crate) async fn add_silence(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Silence);
-    form.save(FormValues::from_pairs(sent)).await
+    form.save(values).await
 }
 
 pub(crate) async fn add_maintenance(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let form = SilenceForm::new(&pages, &ctx, render_mode, Kind::Maintenance);
-    form.save(FormValues::from_pairs(sent)).await
+    form.save(values).await
 }
 
 struct SilenceForm<'a> {

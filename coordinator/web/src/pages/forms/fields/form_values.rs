@@ -6,16 +6,25 @@
 use std::collections::BTreeMap;
 
 use axum::Form;
+use axum::extract::rejection::FormRejection;
+use axum::extract::{FromRequest, Request};
 use vigilmon_proto::keys::{Key, ValueType};
 
 use super::Widget;
 
-/// A submitted form. A name may occur more than once.
-pub(crate) type SubmittedForm = Form<Vec<(String, String)>>;
-
 /// Field values by name. They may include secrets.
 #[derive(Clone, Default)]
 pub(crate) struct FormValues(BTreeMap<String, Vec<String>>);
+
+impl<S: Send + Sync> FromRequest<S> for FormValues {
+    type Rejection = FormRejection;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Self::Rejection> {
+        // A name may occur more than once.
+        let Form(pairs) = Form::<Vec<(String, String)>>::from_request(request, state).await?;
+        Ok(Self::from_pairs(pairs))
+    }
+}
 
 impl FormValues {
     /// Collects the submitted fields and normalizes their line endings.

@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::Form as Posted;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -24,7 +23,7 @@ use vigilmon_proto::v1;
 
 use super::preview::Preview;
 use super::{layout, path};
-use crate::pages::forms::fields::{Form, FormValues, SubmittedForm, title};
+use crate::pages::forms::fields::{Form, FormValues, title};
 use crate::pages::forms::form_page::{
     FILL, FormMode, FormPage, FormRequest, Link, Stored, version,
 };
@@ -168,9 +167,8 @@ pub(crate) async fn add(
     ctx: Editor,
     render_mode: RenderMode,
     Path(monitor_type): Path<String>,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
-    let values = FormValues::from_pairs(sent);
     let Some(monitor_type) = MonitorType::named(&monitor_type) else {
         return Ok(unknown("check type"));
     };
@@ -206,19 +204,13 @@ pub(crate) async fn save(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Posted(sent): SubmittedForm,
+    values: FormValues,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let monitor_type = MonitorType::of(&monitor);
     let edited = Source::Edited(monitor);
     let request = form_request(&pages, &ctx, render_mode, monitor_type, Some(&edited));
-    handle_form(
-        request,
-        monitor_type,
-        Some(edited),
-        FormValues::from_pairs(sent),
-    )
-    .await
+    handle_form(request, monitor_type, Some(edited), values).await
 }
 
 /// The form of a new monitor, or of a stored one.
