@@ -472,10 +472,10 @@ mod tests {
     fn leaves_the_base(line: &str) -> bool {
         let line = line.replace("/>", ">").replace("/**", "");
         let starts = ["=\"/", "='/", "(/", "\"/", "'/", "`/"];
-        // What a template puts together stands behind the base.
+        // An interpolated path must start with the base path.
         let written = ["href=\"{{", "src=\"{{", "action=\"{{"];
         let bases = ["{{ base }}", "{{ frame.base }}", "{{ frame.root }}"];
-        // Or is a whole URL, which is called so.
+        // Variables whose names end in `url` hold absolute URLs.
         let is_url = |rest: &str| {
             let name = rest.split_once(" }}").map(|(name, _)| name);
             name.is_some_and(|name| name.ends_with("url"))
