@@ -22,7 +22,7 @@ macro_rules! cron {
 #[rustfmt::skip] // one or two lines per key
 pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
     what: "a heartbeat",
-    keys: &[
+    keys: with_alerting_keys![
         name(),
         key("every", Duration(EVERY), "Maximum time between pings, 1s to 400d").also("interval")
             .flag("--every <DURATION>"),
@@ -45,22 +45,7 @@ pub static HEARTBEAT: Table<v1::HeartbeatSpec> = Table {
             "Open an incident for a missed ping even if the job has never pinged")
             .flag("--alarm-before-first-ping <BOOL>"),
         key("post_only", Truth(spec!(post_only)), "Accept only POST requests as pings, not GET, HEAD or PUT")
-            .flag("--post-only <BOOL>"),
-        key("severity", Word(&SEVERITIES, spec!(severity)), "Incident severity: critical, warning or info")
-            .default(|_| "critical")
-            .flag("--severity <SEVERITY>"),
-        key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
-            .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
-        key("notify", Names(spec!(notify)), "Channels to notify; routes add to them, and without routes no others are notified")
-            .flag("--notify <CHANNEL>"),
-        key("depends_on", Names(spec!(depends_on)),
-            "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")
-            .flag("--depends-on <NAME>"),
-        key("description", Text(spec!(description)),
-            "Notes for responders, shown in the dashboard and in notifications; up to 1,000 characters")
-            .flag("--description <TEXT>").allow_hyphen(),
-        key("runbook_url", Text(spec!(runbook_url)), "HTTP or HTTPS URL of the runbook, linked from incidents and notifications")
-            .flag("--runbook-url <URL>"),
+            .flag("--post-only <BOOL>");
         key("paused", Truth(spec!(paused)), "Whether alerts are paused; without this key, the current state is kept")
             .not_in_forms(),
         key("token", Secret(spec!(token)),

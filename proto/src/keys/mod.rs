@@ -8,6 +8,29 @@ use std::collections::HashMap;
 
 use crate::v1;
 
+/// Inserts the keys that monitors and heartbeats share at the `;`. Uses the caller's `spec!` and imports.
+macro_rules! with_alerting_keys {
+    ($($before:expr),+; $($after:expr,)+) => { &[
+        $($before,)+
+        key("severity", Word(&SEVERITIES, spec!(severity)), "Incident severity: critical, warning or info")
+            .default(|_| "critical")
+            .flag("--severity <SEVERITY>"),
+        key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
+            .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
+        key("notify", Names(spec!(notify)), "Channels to notify; routes add to them, and without routes no others are notified")
+            .flag("--notify <CHANNEL>"),
+        key("depends_on", Names(spec!(depends_on)),
+            "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")
+            .flag("--depends-on <NAME>"),
+        key("description", Text(spec!(description)),
+            "Notes for responders, shown in the dashboard and in notifications; up to 1,000 characters")
+            .flag("--description <TEXT>").allow_hyphen(),
+        key("runbook_url", Text(spec!(runbook_url)), "HTTP or HTTPS URL of the runbook, linked from incidents and notifications")
+            .flag("--runbook-url <URL>"),
+        $($after,)+
+    ] };
+}
+
 #[macro_use]
 mod field;
 mod api_path;

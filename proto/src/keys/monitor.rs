@@ -15,7 +15,7 @@ macro_rules! spec {
 #[rustfmt::skip] // one or two lines per key
 pub static MONITOR: Table<v1::MonitorSpec> = Table {
     what: "a monitor",
-    keys: &[
+    keys: with_alerting_keys![
         name(),
         check::http::TYPE,
         check::ws::TYPE,
@@ -62,22 +62,7 @@ pub static MONITOR: Table<v1::MonitorSpec> = Table {
         key("regional_after", Duration(spec!(regional_after)),
             "How long a region must fail without a quorum before a regional incident opens; 0s disables this")
             .default(|_| "5m")
-            .flag("--regional-after <DURATION>"),
-        key("severity", Word(&SEVERITIES, spec!(severity)), "Incident severity: critical, warning or info")
-            .default(|_| "critical")
-            .flag("--severity <SEVERITY>"),
-        key("labels", Labels(spec!(labels)), "Labels for routing and filtering").also("label")
-            .flag_with_help("--label <K=V>", "Label for routing and filtering, as key=value"),
-        key("notify", Names(spec!(notify)), "Channels to notify; routes add to them, and without routes no others are notified")
-            .flag("--notify <CHANNEL>"),
-        key("depends_on", Names(spec!(depends_on)),
-            "Monitors and heartbeats that it depends on, up to 10; its notifications are held while one is down")
-            .flag("--depends-on <NAME>"),
-        key("description", Text(spec!(description)),
-            "Notes for responders, shown in the dashboard and in notifications; up to 1,000 characters")
-            .flag("--description <TEXT>").allow_hyphen(),
-        key("runbook_url", Text(spec!(runbook_url)), "HTTP or HTTPS URL of the runbook, linked from incidents and notifications")
-            .flag("--runbook-url <URL>"),
+            .flag("--regional-after <DURATION>");
         key("paused", Truth(spec!(paused)), "Whether checks are paused; without this key, the current state is kept")
             .not_in_forms(),
     ],
