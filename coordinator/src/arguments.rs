@@ -24,10 +24,10 @@ pub fn version() -> String {
     args_conflicts_with_subcommands = true
 )]
 pub struct Arguments {
-    /// What is done instead of running.
+    /// The subcommand to run instead of the daemon.
     #[command(subcommand)]
     pub instead: Option<Instead>,
-    /// How it runs.
+    /// The daemon settings.
     #[command(flatten)]
     pub daemon: DaemonFlags,
     /// Validate the settings and exit (exit code 0 if valid, 2 if not)
@@ -49,7 +49,7 @@ pub struct CommandLine {
     pub(crate) storage: StorageFlags,
 }
 
-/// What is done instead of running.
+/// Administrative commands that do not start the daemon.
 #[derive(Debug, Subcommand)]
 pub enum Instead {
     /// Create the keys, an admin token and a join token per region, keeping any that exist

@@ -216,13 +216,13 @@ pub struct Flags {
     pub owners: Option<usize>,
 }
 
-/// The flags that `vigilmon-coordinator` has beside those.
+/// The flags of `vigilmon-coordinator`.
 #[derive(Args, Clone, Debug, Default)]
 pub struct DaemonFlags {
     /// TOML config file; flags and environment variables override it
     #[arg(long, value_name = "FILE", env = "VIGILMON_CONFIG")]
     pub config: Option<PathBuf>,
-    /// The shared ones.
+    /// The flags shared with `vigilmon up`.
     #[command(flatten)]
     pub flags: Flags,
     /// Regions to create at startup

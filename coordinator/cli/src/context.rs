@@ -24,7 +24,6 @@ pub(crate) const GLOBAL: &str = "Global options (also read from variables such a
 /// The maximum size of a context file, in bytes.
 const FILE_MAX: u64 = 1024 * 1024;
 
-/// The flags that say which coordinator is meant.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ContextFlags {
     /// Context file with the endpoint, CA certificate and token

@@ -27,7 +27,7 @@ pub(crate) enum Format {
     Yaml,
 }
 
-/// What `-o` takes.
+/// The values of `--output`.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, clap::ValueEnum)]
 pub(crate) enum Output {
     /// Human-readable text

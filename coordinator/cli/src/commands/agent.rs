@@ -16,7 +16,6 @@ use crate::output::{self, Format};
 
 mod token_add;
 
-/// What is done with agents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AgentCommand {
     /// List agents by region
@@ -30,7 +29,6 @@ pub(crate) enum AgentCommand {
     Token(TokenCommand),
 }
 
-/// Which agents.
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
     /// List only agents in this region
@@ -38,14 +36,12 @@ pub(crate) struct ListArgs {
     region: Option<String>,
 }
 
-/// An agent by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Agent name, ID or unique ID prefix
     name: String,
 }
 
-/// What is done with tokens of agents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     /// Create an agent token, and its region if it does not exist
@@ -60,7 +56,6 @@ pub(crate) enum TokenCommand {
     Revoke(TokenId),
 }
 
-/// A token by id.
 #[derive(Args, Debug)]
 pub(crate) struct TokenId {
     /// Agent token ID

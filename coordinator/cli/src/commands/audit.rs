@@ -17,7 +17,6 @@ const SHOWN: usize = 50;
 /// The maximum number of entries with `--since`.
 const MAX: usize = 10_000;
 
-/// Which part of the audit log.
 #[derive(Args, Debug)]
 pub(crate) struct AuditArgs {
     /// Show all entries from this period, such as 24h, or since this date and time (in UTC unless it

@@ -22,7 +22,6 @@ const MODE: u32 = 0o600;
 const KEYS: &str =
     "the backup contains no keys; store DATA/secret.key, ca.pem and ca.key separately";
 
-/// Arguments of `backup`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  vigilmon backup vigilmon.backup")]
 pub(crate) struct BackupArgs {

@@ -21,7 +21,6 @@ mod deliveries;
 mod edit;
 mod usage;
 
-/// What is done with channels.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChannelCommand {
     /// Add a notification channel
@@ -53,14 +52,12 @@ pub(crate) enum ChannelCommand {
     Remove(Named),
 }
 
-/// A channel by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Channel name or ID
     name: String,
 }
 
-/// A new channel.
 #[derive(Args, Debug)]
 #[command(
     group(clap::ArgGroup::new("kind").required(true).args(type_flags())),

@@ -28,7 +28,6 @@ const ENVELOPE: usize = 16 * 1024;
 /// The maximum number of changes or names listed on one line.
 const NAMED_MAX: usize = 8;
 
-/// Which files.
 #[derive(Args, Debug)]
 pub(crate) struct Files {
     /// Configuration files, directories (searched recursively for *.yaml and *.yml) or - for
@@ -93,7 +92,6 @@ pub(crate) struct ExportArgs {
     show_secrets: bool,
 }
 
-/// What may go.
 #[derive(Args, Debug)]
 struct PruneFlags {
     /// Include the removal of monitors and heartbeats that match --label and are not in the files.

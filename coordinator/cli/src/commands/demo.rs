@@ -10,7 +10,6 @@ use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::Format;
 
-/// What is done with the demonstration's site.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DemoCommand {
     /// Make the demo site fail, for all regions or for one

@@ -28,7 +28,6 @@ mod show;
 mod snippets;
 mod urls;
 
-/// What is done with heartbeats.
 #[derive(Debug, Subcommand)]
 pub(crate) enum HeartbeatCommand {
     /// Add a heartbeat and print its ping URL
@@ -62,7 +61,6 @@ pub(crate) enum HeartbeatCommand {
     Key(KeyArgs),
 }
 
-/// Which heartbeats.
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
     /// Filter by status (comma-separated): new, up, late, down, paused
@@ -80,14 +78,12 @@ pub(crate) struct ListArgs {
     label: Vec<String>,
 }
 
-/// A heartbeat by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Heartbeat name or ID
     name: String,
 }
 
-/// A new heartbeat.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "vigilmon heartbeat add [OPTIONS] <NAME> --every <DURATION>\n       \
@@ -102,7 +98,6 @@ pub(crate) struct AddArgs {
     flags: Flags<v1::HeartbeatSpec>,
 }
 
-/// Changes of a heartbeat.
 #[derive(Args, Debug)]
 #[command(
     group(clap::ArgGroup::new("schedule").args(["every", "cron"])),
@@ -118,7 +113,6 @@ pub(crate) struct EditArgs {
     flags: Flags<v1::HeartbeatSpec>,
 }
 
-/// A heartbeat, or how to ping it.
 #[derive(Args, Debug)]
 pub(crate) struct ShowArgs {
     /// Heartbeat name or ID
@@ -137,7 +131,6 @@ pub(crate) struct ShowArgs {
     more: Option<String>,
 }
 
-/// Another ping URL.
 #[derive(Args, Debug)]
 pub(crate) struct RotateArgs {
     /// Heartbeat name or ID
@@ -147,7 +140,6 @@ pub(crate) struct RotateArgs {
     overlap: Duration,
 }
 
-/// A ping of a heartbeat.
 #[derive(Args, Debug)]
 pub(crate) struct BodyArgs {
     /// Heartbeat name or ID
@@ -156,7 +148,6 @@ pub(crate) struct BodyArgs {
     number: u64,
 }
 
-/// The key of the project.
 #[derive(Args, Debug)]
 pub(crate) struct KeyArgs {
     /// Generate a new key. URLs with the previous key stop working

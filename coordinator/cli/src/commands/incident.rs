@@ -18,7 +18,6 @@ mod filter;
 mod list;
 mod why;
 
-/// What is done with incidents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum IncidentCommand {
     /// List incidents, newest first
@@ -47,14 +46,12 @@ pub(crate) enum IncidentCommand {
     Comment(CommentArgs),
 }
 
-/// An incident by id.
 #[derive(Args, Debug)]
 pub(crate) struct Id {
     /// Incident ID or unique ID prefix
     id: String,
 }
 
-/// Somebody takes it.
 #[derive(Args, Debug)]
 pub(crate) struct AckArgs {
     /// Incident ID or unique ID prefix
@@ -69,7 +66,6 @@ pub(crate) struct AckArgs {
     note: String,
 }
 
-/// Somebody closes it.
 #[derive(Args, Debug)]
 pub(crate) struct ResolveArgs {
     /// Incident ID or unique ID prefix
@@ -80,7 +76,6 @@ pub(crate) struct ResolveArgs {
     force: bool,
 }
 
-/// Somebody says something.
 #[derive(Args, Debug)]
 pub(crate) struct CommentArgs {
     /// Incident ID or unique ID prefix

@@ -23,7 +23,6 @@ const SOURCE: &str = concat!("vigilmon ", env!("CARGO_PKG_VERSION"));
 /// Appended to a subcommand's page name if a daemon has the same name.
 const COMMAND: &str = "-command";
 
-/// For which shell.
 #[derive(Args, Debug)]
 pub(crate) struct CompletionArgs {
     /// Shell: bash, zsh, fish, elvish or powershell
@@ -31,7 +30,6 @@ pub(crate) struct CompletionArgs {
     shell: Shell,
 }
 
-/// Where to.
 #[derive(Args, Debug)]
 pub(crate) struct ManArgs {
     /// Output directory, created if it does not exist

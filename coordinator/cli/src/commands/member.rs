@@ -12,7 +12,6 @@ use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 use crate::{format, pages};
 
-/// Operations on the members of a project.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
     /// Invite an email address to the project and print the invitation link
@@ -31,7 +30,6 @@ pub(crate) enum MemberCommand {
     Remove(Address),
 }
 
-/// A member and a role.
 #[derive(Args, Debug)]
 pub(crate) struct RoleArgs {
     /// Email address
@@ -48,7 +46,6 @@ pub(crate) struct RoleArgs {
     role: Role,
 }
 
-/// A member or a user.
 #[derive(Args, Debug)]
 pub(crate) struct Address {
     /// Email address

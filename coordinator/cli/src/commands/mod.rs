@@ -40,7 +40,6 @@ mod watch;
 
 pub(crate) use up::daemons::version;
 
-/// What is to be done.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Up(Box<up::UpArgs>),

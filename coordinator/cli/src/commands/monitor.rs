@@ -42,7 +42,6 @@ const SAVED_ONLY: [&str; 8] = [
     "depends-on",
 ];
 
-/// What is done with monitors.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MonitorCommand {
     /// Add a monitor
@@ -90,7 +89,6 @@ pub(crate) enum MonitorCommand {
     Results(ResultsArgs),
 }
 
-/// Which monitors.
 #[derive(Args, Debug, Default)]
 pub(crate) struct ListArgs {
     /// Filter by status (comma-separated): up, degraded, down, unknown, paused
@@ -108,7 +106,6 @@ pub(crate) struct ListArgs {
     label: Vec<String>,
 }
 
-/// A monitor by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Monitor name or ID
@@ -121,7 +118,6 @@ fn kinds() -> ArgGroup {
     ArgGroup::new("kind").args(kinds.iter().copied())
 }
 
-/// A new monitor.
 #[derive(Args, Debug)]
 #[command(
     group(kinds().required(true)),
@@ -134,7 +130,6 @@ pub(crate) struct AddArgs {
     flags: Flags<v1::MonitorSpec>,
 }
 
-/// Changes of a monitor.
 #[derive(Args, Debug)]
 #[command(group(kinds()))]
 pub(crate) struct EditArgs {
@@ -147,7 +142,6 @@ pub(crate) struct EditArgs {
     flags: Flags<v1::MonitorSpec>,
 }
 
-/// A check on demand.
 #[derive(Args, Debug)]
 #[command(group(kinds()))]
 pub(crate) struct CheckArgs {
@@ -158,7 +152,6 @@ pub(crate) struct CheckArgs {
     flags: Flags<v1::MonitorSpec>,
 }
 
-/// Which results.
 #[derive(Args, Debug)]
 pub(crate) struct ResultsArgs {
     /// Monitor name or ID

@@ -12,7 +12,6 @@ use crate::output::{self, Format};
 
 mod reassign;
 
-/// What is done with regions.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RegionCommand {
     /// List regions and their agent counts
@@ -36,7 +35,6 @@ pub(crate) enum RegionCommand {
     Replace(ReplaceArgs),
 }
 
-/// A region to add to monitors or to remove from them.
 #[derive(Args, Debug)]
 pub(crate) struct AssignArgs {
     /// Region ID
@@ -59,7 +57,6 @@ pub(crate) struct ReplaceArgs {
     options: reassign::Options,
 }
 
-/// A new region.
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
     /// Region ID, such as us-east: lowercase letters, digits and hyphens
@@ -77,7 +74,6 @@ pub(crate) struct AddArgs {
     private: bool,
 }
 
-/// What changes.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("settings").required(true).multiple(true)))]
 pub(crate) struct SetArgs {
@@ -94,7 +90,6 @@ pub(crate) struct SetArgs {
     shared: bool,
 }
 
-/// A region by id.
 #[derive(Args, Debug)]
 pub(crate) struct Id {
     /// Region ID

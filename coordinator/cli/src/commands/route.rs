@@ -19,7 +19,6 @@ mod show;
 
 use show::{lines, row, sentence, to_json};
 
-/// What is done with routes.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RouteCommand {
     /// Add a route
@@ -52,21 +51,18 @@ pub(crate) enum RouteCommand {
     Test(ExplainArgs),
 }
 
-/// A route by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Route name or ID
     name: String,
 }
 
-/// Of what is to be explained who hears.
 #[derive(Args, Debug)]
 pub(crate) struct ExplainArgs {
     /// Name or ID of a monitor or heartbeat
     monitor: String,
 }
 
-/// A new route.
 #[derive(Args, Debug)]
 #[command(mut_arg("to", |arg| arg.required(true)))]
 pub(crate) struct AddArgs {
@@ -76,7 +72,6 @@ pub(crate) struct AddArgs {
     flags: Flags<v1::Route>,
 }
 
-/// A changed route.
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
     /// Route name or ID

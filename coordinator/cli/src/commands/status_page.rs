@@ -17,7 +17,6 @@ mod post;
 mod show;
 mod subscribers;
 
-/// What is done with status pages.
 #[derive(Debug, Subcommand)]
 pub(crate) enum StatusPageCommand {
     /// Add a status page and print its URL
@@ -47,7 +46,6 @@ pub(crate) enum StatusPageCommand {
     Subscribers(subscribers::SubscribersArgs),
 }
 
-/// A status page by name or id.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Status page name or ID
@@ -55,7 +53,6 @@ pub(crate) struct Named {
     name: String,
 }
 
-/// A new status page.
 #[derive(Args, Debug)]
 #[command(
     mut_arg("title", |arg| arg.required(true)),
@@ -69,7 +66,6 @@ pub(crate) struct AddArgs {
     flags: Flags<v1::StatusPage>,
 }
 
-/// A changed status page.
 #[derive(Args, Debug)]
 pub(crate) struct EditArgs {
     /// Status page name or ID

@@ -12,7 +12,6 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// What is done with tokens of the API.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     /// Create an API token and print it (it is shown only once)
@@ -26,7 +25,6 @@ pub(crate) enum TokenCommand {
     Revoke(Named),
 }
 
-/// A new token.
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
     /// Role of the token: admin (full access), editor (manage monitoring and alerting, but not
@@ -69,7 +67,6 @@ impl From<Role> for v1::Role {
     }
 }
 
-/// A token by id or name.
 #[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Token name or ID

@@ -12,7 +12,6 @@ use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 use crate::{format, pages};
 
-/// Operations on the accounts of the installation.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
     /// List accounts with their projects and sign-in methods

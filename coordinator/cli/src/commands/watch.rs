@@ -20,7 +20,6 @@ const CURSOR_HEADER: &str = "vigilmon-cursor";
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Arguments of `watch`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
     vigilmon watch\n  \

@@ -13,7 +13,6 @@ use crate::output::{self, Format};
 /// The maximum number of existing regions that are listed next to a new one.
 const LISTED_REGIONS_MAX: usize = 5;
 
-/// A new token.
 #[derive(Args, Debug)]
 pub(crate) struct TokenAddArgs {
     /// Region of the agents that will use the token

@@ -12,7 +12,6 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// What was tried for a channel.
 #[derive(Args, Debug)]
 pub(crate) struct DeliveriesArgs {
     /// Channel name or ID

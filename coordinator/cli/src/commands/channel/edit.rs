@@ -16,7 +16,6 @@ use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, non_empty, of_kind};
 use crate::output::{self, Format};
 
-/// Changes to a channel.
 #[derive(Args, Debug)]
 #[command(group(clap::ArgGroup::new("kind").args(type_flags())))]
 pub(crate) struct EditArgs {

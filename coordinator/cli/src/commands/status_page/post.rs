@@ -20,7 +20,6 @@ const STDIN: &str = "-";
 /// The input limit in bytes. The coordinator enforces the lower limit of a post.
 const READ_MAX: u64 = 1024 * 1024;
 
-/// What the readers of a page are told.
 #[derive(Args, Debug)]
 pub(crate) struct PostArgs {
     /// Status page name or ID

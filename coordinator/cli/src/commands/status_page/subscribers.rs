@@ -10,7 +10,6 @@ use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
 use crate::{format, pages};
 
-/// The page whose subscribers are listed, and optionally the address to remove.
 #[derive(Args, Debug)]
 pub(crate) struct SubscribersArgs {
     /// Status page name or ID
