@@ -71,8 +71,9 @@ pub(crate) fn lines<T: AsRef<str>>(lines: &[T]) {
 
 /// Prints a line to stdout. Exits with success if the pipe is closed (`| head`), and with failure
 /// on other errors, such as a full disk.
-fn put(line: &str) {
-    judge(now(line));
+pub(crate) fn put(line: &str) {
+    let mut out = anstream::stdout();
+    judge(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
 
 fn judge(printed: std::io::Result<()>) {
@@ -82,13 +83,6 @@ fn judge(printed: std::io::Result<()>) {
     }
     self::error(&format!("cannot write to standard output: {error}"), "");
     std::process::exit(exit::FAILED.into());
-}
-
-/// Prints a line to stdout and flushes it. The caller handles errors, such as a closed pipe.
-pub(crate) fn now(line: &str) -> std::io::Result<()> {
-    let mut out = anstream::stdout();
-    writeln!(out, "{line}")?;
-    out.flush()
 }
 
 /// Writes raw bytes to stdout.

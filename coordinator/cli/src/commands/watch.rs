@@ -1,6 +1,6 @@
 //! `vigilmon watch`: prints events as they occur, and resumes after a lost connection.
 
-use std::io;
+use std::convert::Infallible;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 use vigilmon_proto::v1;
 
 use crate::client::Client;
-use crate::failure::{Failure, exit};
+use crate::failure::Failure;
 use crate::format;
 use crate::output::{self, Format};
 
@@ -44,7 +44,6 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
     loop {
         let start_cursor = cursor.clone();
         match follow(client, &mut cursor, format).await {
-            Ok(()) => return Ok(exit::DONE),
             Err(status) if is_first && cursor == start_cursor => return Err(status.into()),
             Err(status) if is_final(&status) => return Err(status.into()),
             Err(status) => {
@@ -63,8 +62,12 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
     }
 }
 
-/// Prints events until the connection fails. Returns `Ok` when stdout is closed.
-async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<(), Status> {
+/// Prints events until the connection fails.
+async fn follow(
+    client: &Client,
+    cursor: &mut String,
+    format: Format,
+) -> Result<Infallible, Status> {
     let request = v1::WatchRequest {
         project: client.project.clone(),
         cursor: cursor.clone(),
@@ -76,9 +79,7 @@ async fn follow(client: &Client, cursor: &mut String, format: Format) -> Result<
     }
     let mut events = response.into_inner();
     while let Some(event) = events.try_next().await? {
-        if print(&event, format).is_err() {
-            return Ok(());
-        }
+        print(&event, format);
         cursor.clone_from(&event.cursor);
     }
     Err(Status::unavailable("the coordinator closed the stream"))
@@ -96,7 +97,7 @@ fn is_final(status: &Status) -> bool {
     )
 }
 
-fn print(event: &v1::Event, format: Format) -> io::Result<()> {
+fn print(event: &v1::Event, format: Format) {
     let data = serde_json::from_str(&event.data).unwrap_or(Value::Null);
     let value = json!({
         "cursor": event.cursor,
@@ -105,9 +106,9 @@ fn print(event: &v1::Event, format: Format) -> io::Result<()> {
         "data": data,
     });
     match format {
-        Format::Table => output::now(&line(event, &value["data"])),
-        Format::Json => output::now(&value.to_string()),
-        Format::Yaml => output::now(&format!("---\n{}", output::yaml(&value).trim_end())),
+        Format::Table => output::put(&line(event, &value["data"])),
+        Format::Json => output::put(&value.to_string()),
+        Format::Yaml => output::put(&format!("---\n{}", output::yaml(&value).trim_end())),
     }
 }
 
