@@ -153,7 +153,11 @@ fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
     ];
     let fields = ["minute", "hour", "day", "month", "weekday"];
     let expression = times.portable().unwrap_or_default();
-    values.extend(fields.into_iter().zip(expression.split(' ').map(str::to_owned)));
+    values.extend(
+        fields
+            .into_iter()
+            .zip(expression.split(' ').map(str::to_owned)),
+    );
     values
 }
 

@@ -55,6 +55,14 @@ impl HeartbeatState {
             Decided::Opened(_) => HeartbeatStatus::Down,
             Decided::Recovered { .. } => HeartbeatStatus::Up,
             Decided::ByHand if self.durable.muted => HeartbeatStatus::Late,
+            Decided::ByHand
+                if self
+                    .durable
+                    .last_ping
+                    .is_some_and(|it| it.signal.is_failure()) =>
+            {
+                HeartbeatStatus::Down
+            }
             Decided::ByHand => HeartbeatStatus::Up,
             Decided::Paused | Decided::Removed => HeartbeatStatus::Paused,
         };

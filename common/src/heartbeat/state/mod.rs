@@ -136,7 +136,10 @@ impl HeartbeatState {
         if std::mem::take(&mut self.unsaved) {
             let new_effects = effects[before..].iter();
             // A transition's commit includes all other durable state.
-            if !new_effects.into_iter().any(|e| matches!(e, Effect::Transition(_))) {
+            if !new_effects
+                .into_iter()
+                .any(|e| matches!(e, Effect::Transition(_)))
+            {
                 effects.push(Effect::Save);
             }
         }

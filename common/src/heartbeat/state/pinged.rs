@@ -104,7 +104,9 @@ impl HeartbeatState {
     /// in order.
     fn settle_overtaken(&mut self, result_at: Time) {
         let mut starts = self.durable.runs.iter().map(|run| run.started);
-        let at = starts.find(|started| *started > result_at).unwrap_or(result_at);
+        let at = starts
+            .find(|started| *started > result_at)
+            .unwrap_or(result_at);
         if self.durable.anchor.is_some_and(|anchor| at > anchor) {
             self.settle(at, false);
         }

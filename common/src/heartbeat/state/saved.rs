@@ -98,7 +98,13 @@ impl HeartbeatState {
     }
 
     /// Applies an edit that does not change the schedule.
-    fn adjust(&mut self, previous: &Heartbeat, was_held: bool, now: Time, effects: &mut Vec<Effect>) {
+    fn adjust(
+        &mut self,
+        previous: &Heartbeat,
+        was_held: bool,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
         let spec = &self.heartbeat.spec;
         if previous.spec.alarm_before_first_ping != spec.alarm_before_first_ping
             && self.durable.last_ping.is_none()
@@ -118,7 +124,8 @@ impl HeartbeatState {
             self.unsaved |= !self.durable.runs.is_empty();
         }
         self.expect();
-        let is_overdue = self.is_watched() && self.missed_after().is_some_and(|missed| now > missed);
+        let is_overdue =
+            self.is_watched() && self.missed_after().is_some_and(|missed| now > missed);
         if was_held && is_overdue {
             self.arm(now, effects);
         }

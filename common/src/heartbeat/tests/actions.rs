@@ -237,3 +237,14 @@ fn evidence_includes_the_rule_and_the_deadline() {
     let facts = end.heartbeat.unwrap();
     assert_eq!((facts.state, facts.late), (Up, Some(hours(1))));
 }
+
+#[test]
+fn the_forced_resolution_of_a_failure_does_not_report_the_job_as_up() {
+    let mut world = World::begin(&every(hours(1)), at(BEGIN));
+    world.says(Signal::Fail);
+    world.pass(secs(1));
+    resolve(&mut world, true).unwrap();
+    let resolution = world.incidents[0].transitions.last().unwrap();
+    let facts = resolution.evidence.as_ref().unwrap().heartbeat.as_ref();
+    assert_eq!((facts.unwrap().state, world.status()), (Down, Down));
+}
