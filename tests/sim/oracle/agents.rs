@@ -59,7 +59,9 @@ impl Record {
         let follows_window = self
             .last_window_end(sim)
             .is_some_and(|at| now < at + secs(600));
-        if sim.world.graph.has_edge_at(monitor) || follows_window {
+        if sim.world.graph.has_edge_at(monitor)
+            || (follows_window && self.monitors[monitor].open.is_some())
+        {
             return;
         }
         let host = sim.world.host(monitor);
