@@ -1,7 +1,10 @@
 //! The domain core of Vigilmon: all logic that needs no socket, clock, disk or random number.
 //!
 //! State machines take an input and the time, and return effects: `on(&mut self, input, now)`. The
-//! daemons provide the sockets, files and timers. ARCHITECTURE.md lists the directories.
+//! daemons provide the sockets, files and timers.
+//!
+//! Imports run from notifications (`notify`, `silence`) to decisions (`decide`, `heartbeat`, `fleet`)
+//! to the model, whose modules this crate re-exports.
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod access;

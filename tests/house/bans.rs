@@ -69,7 +69,7 @@ fn a_crate_is_built_in_one_version_unless_deny_toml_says_why() {
         }
     }
     assert_no_findings(
-        "one version each, but for the skips of deny.toml:",
+        "these crates have several versions, and deny.toml does not allow it:",
         &findings,
     );
 }
@@ -82,7 +82,10 @@ fn crates_with_shared_types_are_built_in_one_version() {
         .filter(|name| built.get(**name).is_some_and(|versions| versions.len() > 1))
         .map(|name| format!("{name}: {:?}", built[*name].keys()))
         .collect();
-    assert_no_findings("their types cross our own borders:", &findings);
+    assert_no_findings(
+        "these crates must have one version, because our interfaces use their types:",
+        &findings,
+    );
 }
 
 #[test]

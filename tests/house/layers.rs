@@ -104,7 +104,7 @@ fn packages_have_only_allowed_workspace_dependencies() {
         }
     }
     assert_no_findings(
-        "packages depend along the arrows of ARCHITECTURE.md:",
+        "these dependencies violate the layers in ARCHITECTURE.md:",
         &findings,
     );
 }
@@ -132,7 +132,7 @@ fn the_core_has_no_runtime_network_or_randomness_dependency() {
             findings.push(format!("it reaches {name}"));
         }
     }
-    assert_no_findings("vigilmon-common decides, without I/O:", &findings);
+    assert_no_findings("vigilmon-common must not perform I/O:", &findings);
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn each_storage_engine_is_used_by_one_file() {
             findings.push(format!("{engine}: {}", naming.join(", ")));
         }
     }
-    assert_no_findings("a storage engine has one file that knows it:", &findings);
+    assert_no_findings("only one file may use each storage engine:", &findings);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn only_the_all_in_one_command_links_coordinator_and_agent() {
         .map(|file| file.path)
         .collect();
     assert_no_findings(
-        "the CLI speaks the public API; only `up` links the daemons:",
+        "the CLI uses the public API; only `up` links the daemons:",
         &findings,
     );
 }

@@ -13,7 +13,7 @@ const IGNORED: &[&str] = &["Cargo.lock", "LICENSE"];
 fn no_file_has_a_marker_of_unfinished_work() {
     let here = file!();
     assert_no_findings(
-        "no work is left behind in a comment:",
+        "comments must not mark unfinished work:",
         &lines_with(|line| {
             LEFTOVERS.iter().any(|word| {
                 line.split(|c: char| !c.is_alphanumeric())
@@ -29,7 +29,7 @@ fn no_file_has_a_marker_of_unfinished_work() {
 fn no_file_contains_a_machine_specific_path() {
     let prefixes = ["work", "root", "home"].map(|directory| format!("/{directory}/"));
     assert_no_findings(
-        "paths are relative, or of the system's own folders:",
+        "use relative paths or system directories:",
         &lines_with(|line| {
             prefixes.iter().any(|prefix| {
                 line.match_indices(prefix.as_str()).any(|(at, _)| {
@@ -50,7 +50,7 @@ fn no_source_cites_a_document_outside_the_repository() {
     })
     .filter(|finding| !finding.starts_with(file!()))
     .collect();
-    assert_no_findings("whoever reads must find what is cited:", &findings);
+    assert_no_findings("readers cannot follow these references:", &findings);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn no_file_names_the_host_of_a_package_registry() {
     ];
     let hosts = hosts.map(|parts| parts.join("."));
     assert_no_findings(
-        "packages come by name through their clients, from wherever these are set up:",
+        "install packages by name, without a registry host:",
         &lines_with(|line| hosts.iter().any(|host| line.contains(host.as_str())))
             .collect::<Vec<_>>(),
     );

@@ -93,7 +93,8 @@ pub struct Durable {
     pub anchor: Option<Time>,
     /// How far short coordinator downtimes have postponed the current deadline.
     pub moved: Duration,
-    /// The latest long coordinator downtime within the window of the expected ping.
+    /// The latest coordinator downtime within the window of the expected ping. Only a long one
+    /// excuses a miss.
     pub downtime: Option<Downtime>,
     /// A missed ping that coordinator downtime may explain. Cleared by the next ping.
     pub unobserved: Option<Unobserved>,

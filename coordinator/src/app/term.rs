@@ -299,7 +299,7 @@ impl Term {
         // If the process is stopping, this engine still completes in-flight requests.
         let servers = async {
             if process.servers.stop_token().is_cancelled() {
-                stop_tasks("doors", &process.servers).await;
+                stop_tasks("servers", &process.servers).await;
             }
         };
         tokio::join!(servers, stop_tasks("streams", &self.streams));
