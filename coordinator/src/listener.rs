@@ -187,7 +187,7 @@ mod tests {
 
     use super::*;
 
-    /// Gives what a test prepared, the last first, and then nothing more.
+    /// Returns the scripted results in reverse order, then stays pending.
     struct Prepared(Vec<io::Result<DuplexStream>>);
 
     impl Listener for Prepared {

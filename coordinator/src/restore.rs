@@ -102,27 +102,27 @@ mod tests {
 
     #[test]
     fn the_key_directory_defaults_to_that_of_the_backup() {
-        let (safe, backup_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (keys, backup_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let file = backup_directory.path().join("backup");
-        fs::write(safe.path().join(secret::FILE), "").unwrap();
+        fs::write(keys.path().join(secret::FILE), "").unwrap();
         assert_eq!(
-            key_directory(&file, Some(safe.path())).unwrap(),
-            safe.path()
+            key_directory(&file, Some(keys.path())).unwrap(),
+            keys.path()
         );
 
-        let refused = key_directory(&file, None).unwrap_err().to_string();
-        assert!(refused.contains("--keys"), "{refused}");
+        let error = key_directory(&file, None).unwrap_err().to_string();
+        assert!(error.contains("--keys"), "{error}");
         assert!(
-            refused.contains("secret.key is not in the backup's directory"),
-            "{refused}"
+            error.contains("secret.key is not in the backup's directory"),
+            "{error}"
         );
 
         fs::write(backup_directory.path().join(secret::FILE), "").unwrap();
         assert_eq!(key_directory(&file, None).unwrap(), backup_directory.path());
         let empty = tempfile::tempdir().unwrap();
-        let refused = key_directory(&file, Some(empty.path()))
+        let error = key_directory(&file, Some(empty.path()))
             .unwrap_err()
             .to_string();
-        assert!(refused.contains("does not exist"), "{refused}");
+        assert!(error.contains("does not exist"), "{error}");
     }
 }

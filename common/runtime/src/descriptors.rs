@@ -115,9 +115,9 @@ mod tests {
 
     #[test]
     fn raise_returns_the_effective_limit() {
-        let said = raise();
+        let reported = raise();
         let limit = getrlimit(Resource::Nofile);
-        assert_eq!(limit.current.unwrap_or(DESCRIPTORS_MAX), said);
-        assert_eq!(raise(), said, "raising it again changes nothing");
+        assert_eq!(limit.current.unwrap_or(DESCRIPTORS_MAX), reported);
+        assert_eq!(raise(), reported, "raising it again changes nothing");
     }
 }

@@ -145,9 +145,9 @@ mod tests {
 
     #[test]
     fn values_are_read_in_any_encoding_and_errors_do_not_leak_them() {
-        let folder = std::env::temp_dir().join(format!("vigilmon-files-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
-        let path = folder.join("token");
+        let directory = std::env::temp_dir().join(format!("vigilmon-files-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("token");
         let read = |bytes: &[u8]| {
             std::fs::write(&path, bytes).unwrap();
             value(&path).map_err(|error| error.to_string())
@@ -165,17 +165,17 @@ mod tests {
             assert_eq!(read(bytes).as_deref(), Ok("hunter2"));
         }
         let long = vec![b'x'; 70_000];
-        for (bytes, said) in [
+        for (bytes, expected) in [
             (&b" \n"[..], "the file is empty"),
             (b"hunter2\nhunter3", "the file contains multiple lines"),
             (b"hunter2\xe4", "the file is not valid UTF-8"),
             (&long, "the file is larger than 65536 bytes"),
         ] {
-            let refused = read(bytes).unwrap_err();
-            assert!(refused.starts_with(said), "{refused}");
-            assert!(!refused.contains("hunter"), "{refused}");
+            let message = read(bytes).unwrap_err();
+            assert!(message.starts_with(expected), "{message}");
+            assert!(!message.contains("hunter"), "{message}");
         }
-        std::fs::remove_dir_all(&folder).unwrap();
+        std::fs::remove_dir_all(&directory).unwrap();
     }
 
     #[test]

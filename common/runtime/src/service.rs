@@ -111,9 +111,9 @@ mod tests {
                 true
             }
         };
-        let given = Arc::clone(&watchdog);
+        let keepalives = Arc::clone(&watchdog);
         let send_keepalive = move || {
-            given.fetch_add(1, Ordering::Relaxed);
+            keepalives.fetch_add(1, Ordering::Relaxed);
         };
         let tasks = Supervisor::new(tokio_util::sync::CancellationToken::new());
         let interval = Duration::from_secs(5);

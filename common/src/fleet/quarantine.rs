@@ -325,7 +325,8 @@ fn region_of(incident: &Incident) -> Option<(Region, &SystemFacts)> {
 mod tests {
     use super::*;
 
-    /// So many of so many monitors fail, on so many hosts, so many seconds apart.
+    /// An observation in which `count` of `monitors` monitors fail on `hosts` hosts, `apart`
+    /// seconds apart.
     fn failing(count: i64, monitors: usize, hosts: usize, apart: i64) -> Seen<'static> {
         let hosts = ["a", "b", "c"][..hosts].iter().cycle();
         let failures = (0..count).zip(hosts).map(|(n, host)| Failing {

@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn slugs_keep_the_letters_of_any_script_in_lower_case() {
-        for (name, wanted) in [
+        for (name, expected) in [
             ("Nightly  Cleanup_2.0", "nightly-cleanup-2-0"),
             ("DB.backup", "db-backup"),
             ("Störung", "störung"),
@@ -78,7 +78,7 @@ mod tests {
             ("می\u{200c}خواهم", "میخواهم"),
             ("--", ""),
         ] {
-            assert_eq!(slug(name), wanted, "{name}");
+            assert_eq!(slug(name), expected, "{name}");
         }
     }
 
@@ -107,7 +107,7 @@ mod tests {
         }
     }
 
-    /// As slugs were made while names had ASCII letters only: no URL may change.
+    /// The slug algorithm from when names were ASCII only. Existing ping URLs must not change.
     fn former(name: &str) -> String {
         let lower = name.to_ascii_lowercase();
         let parts = lower.split(|c: char| !c.is_ascii_alphanumeric());

@@ -50,9 +50,9 @@ mod tests {
     #[test]
     fn each_marker_has_a_distinct_color_and_symbol() {
         let all = [Marker::Red, Marker::Yellow, Marker::Green, Marker::Grey];
-        let told: std::collections::BTreeSet<_> =
+        let distinct: std::collections::BTreeSet<_> =
             all.into_iter().map(|m| (m.hex(), m.sign())).collect();
-        assert_eq!(told.len(), 4);
+        assert_eq!(distinct.len(), 4);
         assert_eq!(Marker::Green.hex(), "#2e8b57");
     }
 }

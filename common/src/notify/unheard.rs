@@ -243,7 +243,7 @@ mod tests {
     use crate::notify::channel::Route;
     use crate::notify::testkit::{channel_id, route, routing, then};
 
-    /// A monitor with what routes look at.
+    /// The fields of a monitor that affect routing.
     struct One {
         id: MonitorId,
         name: Name,
@@ -267,7 +267,7 @@ mod tests {
         }
     }
 
-    /// The monitor `m-n`, critical, of a team.
+    /// The critical monitor `m-n` with a `team` label.
     fn one(n: u16, team: &str) -> One {
         let mut id = [0; 16];
         id[..2].copy_from_slice(&n.to_be_bytes());
@@ -300,10 +300,10 @@ mod tests {
         let watched = || all.iter().map(One::watched);
         let before = routing(&[1], Vec::new());
         let after = routing(&[1], vec![of_team(route(1, &[1]), "web")]);
-        let said = silenced((watched(), &before), (watched(), &after));
-        assert_eq!(names(&said), ["m-2", "m-3"]);
+        let reported = silenced((watched(), &before), (watched(), &after));
+        assert_eq!(names(&reported), ["m-2", "m-3"]);
         let command = "`vigilmon monitor edit m-2 --notify CHANNEL`";
-        assert_eq!(said.remedy, format!("{ADD_ROUTE}{command}"));
+        assert_eq!(reported.remedy, format!("{ADD_ROUTE}{command}"));
         let again = silenced((watched(), &after), (watched(), &after));
         assert_eq!(
             again,
@@ -322,9 +322,9 @@ mod tests {
             command: "heartbeat",
             ..job.watched()
         };
-        let said = assign_channel_command(&watched);
+        let reported = assign_channel_command(&watched);
         assert_eq!(
-            said,
+            reported,
             "`vigilmon heartbeat edit 'Störung im Büro' --notify CHANNEL`"
         );
     }
@@ -334,13 +334,16 @@ mod tests {
         let all = [one(1, "web")];
         let watched = || all.iter().map(One::watched);
         let (none, some) = (routing(&[], Vec::new()), routing(&[1], Vec::new()));
-        let said = silenced((watched().take(0), &none), (watched(), &none));
-        assert_eq!(said, Unheard::default());
+        let reported = silenced((watched().take(0), &none), (watched(), &none));
+        assert_eq!(reported, Unheard::default());
         let narrow = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
-        let said = silenced((watched(), &none), (watched(), &narrow));
-        assert_eq!(names(&said), ["m-1"], "set up, and left out");
-        let said = silenced((watched(), &some), (watched(), &none));
-        assert_eq!((names(&said), &*said.remedy), (vec!["m-1"], ADD_CHANNEL));
+        let reported = silenced((watched(), &none), (watched(), &narrow));
+        assert_eq!(names(&reported), ["m-1"], "set up, and left out");
+        let reported = silenced((watched(), &some), (watched(), &none));
+        assert_eq!(
+            (names(&reported), &*reported.remedy),
+            (vec!["m-1"], ADD_CHANNEL)
+        );
     }
 
     #[test]
@@ -425,8 +428,8 @@ mod tests {
         m.paused = true;
         assert!(!is_unheard(&m, &routing));
         let resumed = one(1, "web");
-        let said = silenced(([m.watched()], &routing), ([resumed.watched()], &routing));
-        assert_eq!(names(&said), ["m-1"]);
+        let reported = silenced(([m.watched()], &routing), ([resumed.watched()], &routing));
+        assert_eq!(names(&reported), ["m-1"]);
     }
 
     #[test]
@@ -446,8 +449,8 @@ mod tests {
         routes.push(by_name);
         let routing = routing(&[1], routes);
         let mut cache = RoutingCache::of(&routing);
-        let heard = all.iter().filter(|one| cache.is_routed(&one.watched()));
-        assert_eq!(heard.count(), 4_900 + 510);
+        let routed = all.iter().filter(|one| cache.is_routed(&one.watched()));
+        assert_eq!(routed.count(), 4_900 + 510);
         assert_eq!(cache.known.len(), 2 * 50);
     }
 }

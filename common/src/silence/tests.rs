@@ -23,7 +23,7 @@ fn time(text: &str) -> Time {
     Time::parse_rfc3339(text).unwrap()
 }
 
-/// The silence of flags such as `at=22:00;for=2h`.
+/// Creates a silence from flags such as `at=22:00;for=2h`.
 pub(crate) fn made(flags: &str, now: Time) -> Result<Silence, String> {
     let flags: BTreeMap<_, _> = flags
         .split(';')
@@ -49,7 +49,7 @@ pub(crate) fn made(flags: &str, now: Time) -> Result<Silence, String> {
         .map_err(|problems| problems.to_string())
 }
 
-/// Up to two windows by UTC, each as its start and its length.
+/// The start (UTC) and length of the next two windows.
 fn windows(flags: &str) -> String {
     let silence = made(flags, time(NOW)).unwrap();
     let shown = |one: Window| {
@@ -165,10 +165,10 @@ fn all_validation_errors_are_reported_together() {
             &["`soon`", "combined with --at", "combined with --for"],
         ),
     ] {
-        let said = made(flags, time(NOW)).unwrap_err();
+        let error = made(flags, time(NOW)).unwrap_err();
         assert!(
-            parts.iter().all(|part| said.contains(part)),
-            "{flags}: {said}"
+            parts.iter().all(|part| error.contains(part)),
+            "{flags}: {error}"
         );
     }
 }

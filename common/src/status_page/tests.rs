@@ -7,8 +7,8 @@ use super::*;
 
 fn known(reference: &str) -> Option<(MonitorId, Name)> {
     let names = ["api", "shop", "nightly import"];
-    let place = names.iter().position(|name| *name == reference)?;
-    let id = [u8::try_from(place).unwrap() + 1; 16];
+    let index = names.iter().position(|name| *name == reference)?;
+    let id = [u8::try_from(index).unwrap() + 1; 16];
     Some((MonitorId::from_bytes(id), Name::parse(reference).unwrap()))
 }
 
@@ -102,7 +102,7 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
             owned("", "a/b=c, \\d", 3),
         ])
     );
-    for (wrong, said) in [
+    for (invalid, expected) in [
         (&["db"][..], "monitor or heartbeat `db` does not exist"),
         (&["api, shop"], "one entry per line"),
         (&["Core/Shop"], "did you mean `shop`?"),
@@ -115,8 +115,8 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
         (&["EU/api=Web", "EU/shop=Web"], "named `Web` in group `EU`"),
         (&["api", "shop=api"], "two entries are named `api`"),
     ] {
-        let error = read(wrong).unwrap_err();
-        assert!(error.contains(said), "{wrong:?}: {error}");
+        let error = read(invalid).unwrap_err();
+        assert!(error.contains(expected), "{invalid:?}: {error}");
     }
     let many = vec!["api"; ENTRIES_MAX + 1];
     assert!(read(&many).unwrap_err().contains("at most 200"));
@@ -135,7 +135,7 @@ fn all_validation_errors_are_reported_together() {
         ..draft()
     });
     let error = error.unwrap_err();
-    for said in [
+    for expected in [
         "such as acme-co",
         "title: is required",
         "not a PNG or SVG",
@@ -144,7 +144,7 @@ fn all_validation_errors_are_reported_together() {
         "contains more than a hostname",
         "`db`",
     ] {
-        assert!(error.contains(said), "{said}: {error}");
+        assert!(error.contains(expected), "{expected}: {error}");
     }
     assert_eq!(error.lines().count(), 7, "{error}");
 }
@@ -159,15 +159,15 @@ fn a_custom_domain_belongs_to_one_page() {
     };
     let page = with(" Status.Example.com. ").unwrap();
     assert_eq!(page.host.as_deref(), Some("status.example.com"));
-    for (wrong, said) in [
+    for (invalid, expected) in [
         ("mon.example.com", "the dashboard's hostname"),
         ("127.0.0.1", "cannot be used as a custom domain"),
         ("localhost", "cannot be used as a custom domain"),
         ("*.example.com", "cannot be used as a custom domain"),
         ("status.example.com:8440", "more than a host"),
     ] {
-        let error = with(wrong).unwrap_err();
-        assert!(error.contains(said), "{wrong}: {error}");
+        let error = with(invalid).unwrap_err();
+        assert!(error.contains(expected), "{invalid}: {error}");
     }
     assert_eq!(host_taken(&page, [&page]), None);
     let other = StatusPage {
@@ -179,7 +179,7 @@ fn a_custom_domain_belongs_to_one_page() {
 
 #[test]
 fn a_page_has_the_status_of_its_worst_entry() {
-    for (entries, is_open, stands) in [
+    for (entries, is_open, expected) in [
         (&[Up, Up][..], false, Up),
         (&[Up, Unknown], false, Unknown),
         (&[Unknown, Degraded, Up], false, Degraded),
@@ -189,7 +189,7 @@ fn a_page_has_the_status_of_its_worst_entry() {
         (&[Up], true, Degraded),
         (&[Up, Down], true, Partial),
     ] {
-        assert_eq!(PublicStatus::of_all(entries, is_open), stands);
+        assert_eq!(PublicStatus::of_all(entries, is_open), expected);
     }
 }
 

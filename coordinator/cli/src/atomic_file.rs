@@ -64,20 +64,20 @@ mod tests {
 
     #[test]
     fn a_file_is_replaced_atomically() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.yaml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.yaml");
         fs::write(&path, "before").unwrap();
         let mut broken = WholeFile::create(&path, 0o600).unwrap();
         broken.write_all(b"ha").unwrap();
         drop(broken);
         assert_eq!(fs::read_to_string(&path).unwrap(), "before");
 
-        let mut whole = WholeFile::create(&path, 0o600).unwrap();
-        whole.write_all(b"after").unwrap();
-        whole.finish().unwrap();
+        let mut complete = WholeFile::create(&path, 0o600).unwrap();
+        complete.write_all(b"after").unwrap();
+        complete.finish().unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "after");
         let mode = fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 }

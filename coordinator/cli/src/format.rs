@@ -331,7 +331,7 @@ mod tests {
         assert_eq!(id_shown(Vec::new()), 8);
         let alone = "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58";
         assert_eq!(id_shown(vec![alone]), 8);
-        // Of one minute, and of one millisecond.
+        // IDs created in the same minute, and then in the same millisecond.
         let later = "0199f2c4-88a0-7d51-9b3e-6a1f0c2d4e58";
         assert_eq!(id_shown(vec![alone, "0199f2c5-77a0", later]), 10);
         let same = "0199f2c4-77a0-7d52-9b3e-6a1f0c2d4e58";

@@ -175,8 +175,8 @@ mod tests {
         let secret = named(&["vigilmon", "hunter2\u{a0}"]).unwrap();
         assert!(!secret.contains("hunter"), "{secret}");
         assert_eq!(named(&["vigilmon", "Störung", "支付"]), None);
-        let refused = "remove `’`: names can contain only letters, digits, spaces and . _ -";
-        assert_eq!(said_with(&["vigilmon", "Ana’s blog"], refused), None);
+        let rejection = "remove `’`: names can contain only letters, digits, spaces and . _ -";
+        assert_eq!(said_with(&["vigilmon", "Ana’s blog"], rejection), None);
     }
 
     #[test]

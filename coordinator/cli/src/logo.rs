@@ -68,7 +68,7 @@ mod tests {
         std::fs::write(directory.path().join("notes.txt"), "no picture").unwrap();
         std::fs::write(directory.path().join("photo.png"), [0; 250_001]).unwrap();
         std::fs::write(directory.path().join("cut.svg"), "<svg><g>").unwrap();
-        for (input, said) in [
+        for (input, expected) in [
             ("cut.svg", "cut.svg: browsers cannot display this SVG"),
             ("missing.png", "missing.png cannot be read: "),
             ("notes.txt", "notes.txt: the image is not a PNG or SVG"),
@@ -81,8 +81,8 @@ mod tests {
                 "https://example.com/a.png is a URL",
             ),
         ] {
-            let refused = read(input, directory.path()).unwrap_err();
-            assert!(refused.starts_with(said), "{input}: {refused}");
+            let error = read(input, directory.path()).unwrap_err();
+            assert!(error.starts_with(expected), "{input}: {error}");
         }
     }
 }

@@ -74,13 +74,13 @@ mod tests {
         let age = Duration::from_hours(30 * 24);
         assert_eq!(Moment::parse("30d"), Ok(Moment::Ago(age)));
         for bad in ["", "yesterday", "2026-13-01", "01.11.2026", "30", "08:00"] {
-            let refused = Moment::parse(bad).unwrap_err();
-            assert!(refused.contains("2026-11-01 08:00"), "{bad}: {refused}");
+            let error = Moment::parse(bad).unwrap_err();
+            assert!(error.contains("2026-11-01 08:00"), "{bad}: {error}");
         }
-        let refused = Moment::parse("2026-11-31").unwrap_err();
+        let error = Moment::parse("2026-11-31").unwrap_err();
         assert!(
-            refused.starts_with("this date or time does not exist"),
-            "{refused}"
+            error.starts_with("this date or time does not exist"),
+            "{error}"
         );
     }
 

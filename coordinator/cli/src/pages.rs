@@ -77,13 +77,13 @@ mod tests {
 
     #[tokio::test]
     async fn no_page_is_fetched_beyond_the_limit() {
-        let mut asked = Vec::new();
+        let mut requested = Vec::new();
         let some = up_to(3, String::new(), async |limit, token| {
-            asked.push(limit);
+            requested.push(limit);
             Ok(read(&token))
         });
         assert_eq!(some.await.unwrap().items, [0, 1, 2]);
-        assert_eq!(asked, [3, 1]);
+        assert_eq!(requested, [3, 1]);
     }
 
     #[tokio::test]

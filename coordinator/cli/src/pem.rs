@@ -82,15 +82,15 @@ mod tests {
             "as `openssl s_client -showcerts` prints it"
         );
         assert_eq!(read(" ").as_deref(), Ok(""));
-        for (input, said) in [
+        for (input, expected) in [
             ("ca.der", "convert DER with `openssl x509"),
             ("ca.der", "ca.der contains no PEM data; convert"),
             ("empty", "PEM"),
             ("gone.pem", "cannot read"),
             ("env:VIGILMON_NO_SUCH_VARIABLE", "is not set"),
         ] {
-            let wrong = read(input).unwrap_err();
-            assert!(wrong.contains(said), "{input}: {wrong}");
+            let error = read(input).unwrap_err();
+            assert!(error.contains(expected), "{input}: {error}");
         }
     }
 }

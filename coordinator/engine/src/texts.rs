@@ -384,8 +384,8 @@ mod tests {
                 PublicStatus::Unknown,
                 PublicStatus::Maintenance,
             ] {
-                let said = texts.headline(measured, Some(status));
-                assert!(said.contains("problem"), "{said}");
+                let headline = texts.headline(measured, Some(status));
+                assert!(headline.contains("problem"), "{headline}");
             }
         }
         assert_eq!(texts.headline(PublicStatus::Up, None), texts.all_up);

@@ -58,12 +58,12 @@ mod tests {
     async fn the_backlog_holds_a_connection_burst() {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
-        let most = std::fs::read_to_string("/proc/sys/net/core/somaxconn");
-        let most = most.ok().and_then(|text| text.trim().parse().ok());
-        let crowd: usize = most.unwrap_or(300).min(300);
+        let somaxconn = std::fs::read_to_string("/proc/sys/net/core/somaxconn");
+        let somaxconn = somaxconn.ok().and_then(|text| text.trim().parse().ok());
+        let burst_size: usize = somaxconn.unwrap_or(300).min(300);
         let mut waiting = Vec::new();
-        for n in 0..crowd {
-            // One for whom there is no room tries again after a second.
+        for n in 0..burst_size {
+            // A client that finds the backlog full retries only after a second.
             let connected =
                 tokio::time::timeout(Duration::from_millis(900), TcpStream::connect(address));
             let stream = connected
@@ -71,7 +71,7 @@ mod tests {
                 .unwrap_or_else(|_| panic!("no room for {n}"));
             waiting.push(stream.unwrap());
         }
-        assert_eq!(waiting.len(), crowd);
+        assert_eq!(waiting.len(), burst_size);
     }
 
     #[tokio::test]

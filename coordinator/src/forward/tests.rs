@@ -45,8 +45,8 @@ async fn grpc_health_follows_the_role_without_waiting_for_a_leader() {
     ));
     let request = HealthCheckRequest::default;
     let mut changes = client.watch(request()).await.unwrap().into_inner();
-    let waiting = |why: &str| Role::Waiting {
-        reason: why.to_owned(),
+    let waiting = |reason: &str| Role::Waiting {
+        reason: reason.to_owned(),
         since: NOW,
     };
     for (role, expected) in [

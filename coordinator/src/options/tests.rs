@@ -27,7 +27,7 @@ fn all_invalid_flags_are_reported_together() {
         owners: Some(0),
         ..Flags::default()
     };
-    let wrong = flags.check(&["US".to_owned()]).unwrap_err();
+    let problems = flags.check(&["US".to_owned()]).unwrap_err();
     let all = [
         "--http",
         "--grpc",
@@ -39,7 +39,7 @@ fn all_invalid_flags_are_reported_together() {
         "--log-format",
         "--owners",
     ];
-    assert_eq!(fields(&wrong), all);
+    assert_eq!(fields(&problems), all);
 }
 
 #[test]
@@ -183,8 +183,8 @@ on_damage = "restore"
 [log]
 format = 3
 "#;
-    let wrong = check::check(&DaemonFlags::default(), file(text)).unwrap_err();
-    let said = wrong.to_string();
+    let problems = check::check(&DaemonFlags::default(), file(text)).unwrap_err();
+    let message = problems.to_string();
     for place in [
         "1: data",
         "3: regions[0].name",
@@ -200,10 +200,10 @@ format = 3
         "17: log.format",
     ] {
         let field = format!("/etc/vigilmon/coordinator.toml:{place}: ");
-        assert!(said.contains(&field), "{field} in\n{said}");
+        assert!(message.contains(&field), "{field} in\n{message}");
     }
-    assert_eq!(wrong.as_slice().len(), 12, "{said}");
-    assert!(!said.contains("hunter2"), "{said}");
+    assert_eq!(problems.as_slice().len(), 12, "{message}");
+    assert!(!message.contains("hunter2"), "{message}");
 }
 
 #[test]
@@ -212,12 +212,12 @@ fn too_many_certificate_names_are_rejected() {
         grpc_names: (0..=50).map(|n| format!("n{n}.example")).collect(),
         ..Flags::default()
     };
-    let wrong = flags.check(&[]).unwrap_err();
-    assert_eq!(fields(&wrong), ["--grpc-names"]);
-    assert!(wrong.to_string().contains("at most 50"), "{wrong}");
+    let problems = flags.check(&[]).unwrap_err();
+    assert_eq!(fields(&problems), ["--grpc-names"]);
+    assert!(problems.to_string().contains("at most 50"), "{problems}");
 }
 
-/// What a file of settings leads to.
+/// The `Debug` output of the options parsed from a config file.
 fn outcome(text: &str) -> String {
     let checked = check::check(&DaemonFlags::default(), file(text));
     format!(
@@ -226,7 +226,7 @@ fn outcome(text: &str) -> String {
     )
 }
 
-/// A line of the example that says what the default is.
+/// Introduces the default value in a line of the example file.
 const DEFAULT: &str = " # default: ";
 
 #[test]
@@ -240,7 +240,7 @@ fn the_example_states_the_default_of_each_non_default_value() {
     let with = |at: usize, line: &str| {
         let mut lines = lines.clone();
         lines[at] = line;
-        // A region is its name: without it there is none.
+        // A region requires a name, so remove its table header too.
         if line.is_empty() && lines[at - 1] == "[[regions]]" {
             lines[at - 1] = "";
         }
@@ -260,7 +260,7 @@ fn the_example_states_the_default_of_each_non_default_value() {
                 if default != "none" {
                     let (key, _) = setting.split_once('=').unwrap();
                     let written = with(at, &format!("{key}= {default}"));
-                    // A relative path in a file begins at the file's folder.
+                    // A relative path is resolved against the config file's directory.
                     let written = written.replace("/etc/vigilmon/./", "./");
                     assert_eq!(written, without, "{line}");
                 }
@@ -285,8 +285,8 @@ fn the_ca_file_for_channels_is_read_and_validated() {
     );
     std::fs::write(&path, "no certificate").unwrap();
     assert!(check().unwrap_err().to_string().contains("no PEM-encoded"));
-    let own = rcgen::generate_simple_self_signed(["ca.test".to_owned()]).unwrap();
-    std::fs::write(&path, own.cert.pem()).unwrap();
+    let self_signed = rcgen::generate_simple_self_signed(["ca.test".to_owned()]).unwrap();
+    std::fs::write(&path, self_signed.cert.pem()).unwrap();
     assert_eq!(
         check().unwrap().0.channel_authorities.certificates().len(),
         1

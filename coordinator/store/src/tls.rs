@@ -268,10 +268,11 @@ mod tests {
     fn the_ca_is_created_once_and_reused() {
         vigilmon_runtime::tls::install_provider();
         let dir = tempfile::tempdir().unwrap();
-        let made = Authority::open(dir.path()).unwrap();
-        let kept = Authority::open(dir.path()).unwrap();
-        assert_eq!(made.pem(), kept.pem());
-        kept.certificate(&["localhost".to_owned(), "::1".to_owned()])
+        let created = Authority::open(dir.path()).unwrap();
+        let reopened = Authority::open(dir.path()).unwrap();
+        assert_eq!(created.pem(), reopened.pem());
+        reopened
+            .certificate(&["localhost".to_owned(), "::1".to_owned()])
             .unwrap();
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(dir.path().join(CA_KEY_FILE))
@@ -289,8 +290,8 @@ mod tests {
         let start = |names: &[&str]| {
             let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
             let authority = Authority::open(dir.path()).unwrap();
-            let shown = authority.kept_certificate(dir.path(), &names).unwrap();
-            assert!(names.iter().all(|name| shown.is_for(name)));
+            let certificate = authority.kept_certificate(dir.path(), &names).unwrap();
+            assert!(names.iter().all(|name| certificate.is_for(name)));
             fs::read(&file).unwrap()
         };
         let first = start(&["10.0.0.5", "::1", "mon.example.org"]);
@@ -299,11 +300,14 @@ mod tests {
         assert_ne!(changed, first);
 
         fs::write(&file, &changed[..changed.len() / 2]).unwrap();
-        let mended = start(&["10.0.0.6"]);
-        assert_ne!(mended, changed, "a damaged file is no reason not to start");
+        let repaired = start(&["10.0.0.6"]);
+        assert_ne!(
+            repaired, changed,
+            "a damaged file is no reason not to start"
+        );
         fs::remove_file(dir.path().join(CA_FILE)).unwrap();
         fs::remove_file(dir.path().join(CA_KEY_FILE)).unwrap();
-        assert_ne!(start(&["10.0.0.6"]), mended, "by the new authority");
+        assert_ne!(start(&["10.0.0.6"]), repaired, "by the new authority");
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(&file).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

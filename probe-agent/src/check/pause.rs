@@ -60,7 +60,7 @@ pub(super) async fn until<F: Future + ?Sized>(
 mod tests {
     use super::*;
 
-    /// No timer fires meanwhile, as in a process that was stopped.
+    /// Advances time without firing timers in between, as in a suspended process.
     async fn stand_still() {
         tokio::time::advance(2 * (LATE_MAX + TICK)).await;
     }

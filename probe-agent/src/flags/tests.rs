@@ -66,11 +66,11 @@ fn all_problems_are_reported_together() {
 
 #[test]
 fn an_agent_token_requires_a_coordinator_a_region_and_a_name() {
-    let around = Surroundings {
+    let environment = Surroundings {
         host_name: None,
         ..token("vta_0123")
     };
-    let problems = parse(&[]).check(&around).unwrap_err();
+    let problems = parse(&[]).check(&environment).unwrap_err();
     let fields: Vec<_> = problems.as_slice().iter().map(|p| &p.field).collect();
     assert_eq!(fields, ["--coordinator", "--region", "--name"]);
     assert!(problems.to_string().contains("or use a join token"));
@@ -83,13 +83,13 @@ fn the_data_directory_comes_from_the_flag_then_the_file_then_systemd() {
     std::fs::write(&path, "data_dir = \"state\"\n").unwrap();
     let config = format!("--config={}", path.display());
     let data = |arguments: &[&str], state: Option<&str>| {
-        let around = Surroundings {
+        let environment = Surroundings {
             state_directory: state.map(PathBuf::from),
             ..token("vta_0123")
         };
         let required = ["--coordinator=https://localhost:8441", "--region=eu-west"];
         let flags = parse(&[&required[..], arguments].concat());
-        flags.check(&around).unwrap().data
+        flags.check(&environment).unwrap().data
     };
     assert_eq!(data(&[], None), None);
     assert_eq!(data(&[], Some("/systemd")), Some("/systemd".into()));
@@ -128,9 +128,9 @@ fn ranges_and_single_addresses_are_allowed() {
 
 #[test]
 fn flags_override_the_config_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("agent.toml");
-    std::fs::write(folder.path().join("agent.token"), "vta_file\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("agent.toml");
+    std::fs::write(directory.path().join("agent.token"), "vta_file\n").unwrap();
     let text = r#"
         coordinator = ["https://a.example:8441", "https://b.example:8441"]
         region = "eu-west"
@@ -168,14 +168,14 @@ fn flags_override_the_config_file() {
 
 #[test]
 fn all_config_file_problems_are_reported_with_line_numbers() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("agent.toml");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("agent.toml");
     let text = "coordinator = [\n\"http://a\",\n\"fish\"]\nregion = \"EU\"\ndata_dri = \"/x\"\n\
                 token_file = \"nowhere\"\n[limits]\nchecks = \"many\"\n[metrics]\nlisten = \"x\"\n";
     std::fs::write(&path, text).unwrap();
     let flags = parse(&[&format!("--config={}", path.display()), "--name=p-1"]);
     let problems = flags.check(&Surroundings::default()).unwrap_err();
-    let said = problems.to_string();
+    let message = problems.to_string();
     for place in [
         "2: coordinator",
         "3: coordinator",
@@ -186,7 +186,7 @@ fn all_config_file_problems_are_reported_with_line_numbers() {
         "10: metrics.listen",
     ] {
         let field = format!("{}:{place}: ", path.display());
-        assert!(said.contains(&field), "{field} in\n{said}");
+        assert!(message.contains(&field), "{field} in\n{message}");
     }
-    assert_eq!(problems.as_slice().len(), 7, "{said}");
+    assert_eq!(problems.as_slice().len(), 7, "{message}");
 }

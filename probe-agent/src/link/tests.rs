@@ -13,7 +13,7 @@ use super::*;
 use crate::options::{Coordinators, Options};
 use crate::tests::fake::{Fake, PATIENCE, TOKEN};
 
-/// A connection on loopback stands by then, or never.
+/// A loopback connection that takes longer than this will never be established.
 const SOON: Duration = Duration::from_millis(300);
 
 fn options(urls: &[String], ca: &[u8], token: &str) -> Options {
@@ -32,10 +32,10 @@ fn options(urls: &[String], ca: &[u8], token: &str) -> Options {
 #[tokio::test]
 async fn coordinators_are_tried_in_turn_and_the_root_cause_is_reported() {
     let fake = Fake::start().await;
-    // Bound, so that nobody else gets the port; nobody listens.
-    let nobody = TcpSocket::new_v4().unwrap();
-    nobody.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let port = nobody.local_addr().unwrap().port();
+    // Bound to reserve the port, but not listening.
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let port = reserved.local_addr().unwrap().port();
     let urls = [format!("https://localhost:{port}"), fake.url()];
     let mut dialer = Dialer::new(&options(&urls, &fake.ca, TOKEN)).unwrap();
     let error = dialer.next().open().await.unwrap_err();
@@ -47,7 +47,7 @@ async fn coordinators_are_tried_in_turn_and_the_root_cause_is_reported() {
     );
 }
 
-/// A port where connections are neither accepted nor refused, as of a machine that is away.
+/// Opens a port that neither accepts nor refuses connections, like an unreachable host.
 async fn nobody_at_home() -> (TcpListener, Vec<TcpStream>, u16) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -63,10 +63,11 @@ async fn nobody_at_home() -> (TcpListener, Vec<TcpStream>, u16) {
 #[tokio::test]
 async fn connecting_to_an_unresponsive_coordinator_times_out_quickly() {
     vigilmon_runtime::tls::install_provider();
-    let own = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
+    let self_signed = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
     let (_listener, _waiting, port) = nobody_at_home().await;
     let urls = [format!("https://127.0.0.1:{port}")];
-    let mut dialer = Dialer::new(&options(&urls, own.cert.pem().as_bytes(), TOKEN)).unwrap();
+    let mut dialer =
+        Dialer::new(&options(&urls, self_signed.cert.pem().as_bytes(), TOKEN)).unwrap();
     let open = dialer.next().open().await;
     assert_eq!(open.unwrap_err(), "connection timed out after 2s");
 }
@@ -74,8 +75,8 @@ async fn connecting_to_an_unresponsive_coordinator_times_out_quickly() {
 #[tokio::test]
 async fn a_coordinator_with_an_untrusted_ca_is_rejected() {
     let fake = Fake::start().await;
-    let stranger = Fake::start().await;
-    let mut dialer = Dialer::new(&options(&[fake.url()], &stranger.ca, TOKEN)).unwrap();
+    let other = Fake::start().await;
+    let mut dialer = Dialer::new(&options(&[fake.url()], &other.ca, TOKEN)).unwrap();
     let error = dialer.next().open().await.unwrap_err();
     assert!(error.contains("certificate"), "{error}");
     assert!(error.contains("--ca-file to `ca.pem`"), "{error}");
@@ -88,15 +89,15 @@ async fn a_plaintext_port_is_reported_with_the_correct_port() {
     let port = listener.local_addr().unwrap().port();
     let page = async {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let answer = b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
-        stream.write_all(answer).await.unwrap();
+        let response = b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n";
+        stream.write_all(response).await.unwrap();
         // Kept open until the agent has read it.
         let _ = stream.read_to_end(&mut Vec::new()).await;
     };
     let urls = [format!("https://localhost:{port}")];
     let mut dialer = Dialer::new(&options(&urls, &fake.ca, TOKEN)).unwrap();
-    let road = dialer.next();
-    let (error, ()) = tokio::join!(road.open(), page);
+    let attempt = dialer.next();
+    let (error, ()) = tokio::join!(attempt.open(), page);
     let error = error.unwrap_err();
     assert!(
         error.contains("the server does not use TLS on this port") && error.contains("8441"),
@@ -122,16 +123,16 @@ async fn an_unknown_token_is_reported_as_a_rejection() {
     let supervisor = Supervisor::new(Default::default());
     let mut connection = Connection::open(1, dialer.next(), report, &supervisor);
     connection.finish();
-    let told = async {
+    let ended = async {
         loop {
             if let StreamEventKind::Ended { cause, error } = events.recv().await.unwrap().kind {
                 return (cause, error);
             }
         }
     };
-    let told = tokio::time::timeout(PATIENCE, told).await.unwrap();
+    let ended = tokio::time::timeout(PATIENCE, ended).await.unwrap();
     assert_eq!(
-        told,
+        ended,
         (super::Cause::Token, "unknown agent token".to_owned())
     );
     drop(connection);
@@ -141,6 +142,6 @@ async fn an_unknown_token_is_reported_as_a_rejection() {
 #[test]
 fn a_token_with_invalid_characters_is_rejected_at_startup() {
     let urls = ["https://localhost:8441".to_owned()];
-    let refused = Dialer::new(&options(&urls, b"", "vta_\n")).unwrap_err();
-    assert!(matches!(refused, InvalidLink::Token));
+    let error = Dialer::new(&options(&urls, b"", "vta_\n")).unwrap_err();
+    assert!(matches!(error, InvalidLink::Token));
 }

@@ -16,9 +16,8 @@ use vigilmon_proto::convert::session::coordinator_message_to_wire;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
 
-/// The token that the fake knows.
+/// The only token that the fake accepts.
 pub(crate) const TOKEN: &str = "vta_0123456789abcdef";
-/// How long anything may take.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
 const QUEUE: usize = 64;
@@ -45,7 +44,7 @@ pub(crate) struct Backfill {
     outbound: Outbound<v1::Ack>,
 }
 
-/// The coordinator.
+/// The fake coordinator.
 pub(crate) struct Fake {
     pub(crate) address: SocketAddr,
     pub(crate) ca: Vec<u8>,
@@ -66,8 +65,11 @@ impl Fake {
     pub(crate) async fn start_named(names: &[&str]) -> Self {
         vigilmon_runtime::tls::install_provider();
         let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
-        let own = rcgen::generate_simple_self_signed(names).unwrap();
-        let identity = Identity::from_pem(own.cert.pem(), own.signing_key.serialize_pem());
+        let self_signed = rcgen::generate_simple_self_signed(names).unwrap();
+        let identity = Identity::from_pem(
+            self_signed.cert.pem(),
+            self_signed.signing_key.serialize_pem(),
+        );
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (sender, streams) = mpsc::channel(QUEUE);
@@ -84,7 +86,7 @@ impl Fake {
         });
         Self {
             address,
-            ca: own.cert.pem().into_bytes(),
+            ca: self_signed.cert.pem().into_bytes(),
             streams,
             _server: server,
         }
@@ -136,7 +138,7 @@ impl Session {
         .await;
     }
 
-    /// Hands over a whole assignment as revision 1.
+    /// Sends a full assignment snapshot as revision 1.
     pub(crate) async fn assign(&self, monitors: Vec<Assigned>) {
         let position = Position {
             scope: 0,
@@ -154,12 +156,12 @@ impl Session {
         self.say(CoordinatorMessage::SnapshotEnd).await;
     }
 
-    /// The next message for which `pick` has an answer; others are passed over.
+    /// Skips messages until `pick` returns a value.
     pub(crate) async fn hear<T>(
         &mut self,
         pick: impl Fn(v1::agent_message::Message) -> Option<T>,
     ) -> T {
-        let heard = async {
+        let received = async {
             loop {
                 let message = self.inbound.message().await.expect("the stream stands");
                 let message = message.expect("the agent goes on").message.unwrap();
@@ -168,8 +170,8 @@ impl Session {
                 }
             }
         };
-        let heard = tokio::time::timeout(PATIENCE, heard).await;
-        heard.expect("the agent speaks in time")
+        let received = tokio::time::timeout(PATIENCE, received).await;
+        received.expect("the agent speaks in time")
     }
 
     /// The first result of the next batch; nothing is acked.
@@ -181,7 +183,7 @@ impl Session {
         .await
     }
 
-    /// Settles all results up to `seq`.
+    /// Acknowledges all results up to `seq`.
     pub(crate) async fn ack(&self, seq: u64) {
         let (refused, credits) = (Vec::new(), 1000);
         let ack = Ack {
@@ -230,9 +232,9 @@ impl Backfill {
 }
 
 fn admit<T>(request: &Request<T>) -> Result<(), Status> {
-    let shown = request.metadata().get("authorization");
-    let shown = shown.and_then(|value| value.to_str().ok());
-    if shown == Some(format!("Bearer {TOKEN}").as_str()) {
+    let header = request.metadata().get("authorization");
+    let header = header.and_then(|value| value.to_str().ok());
+    if header == Some(format!("Bearer {TOKEN}").as_str()) {
         Ok(())
     } else {
         Err(Status::unauthenticated("unknown agent token"))

@@ -22,7 +22,7 @@ use crate::{Agent, Coordinators, Options};
 
 use super::fake::{Fake, PATIENCE, TOKEN};
 
-/// What a check does, by the target's host.
+/// A probe whose outcome depends on the target's host name.
 struct Scripted;
 
 impl Probe for Scripted {
@@ -76,9 +76,9 @@ fn monitor(n: u8, url: &str) -> Assignment {
     }
 }
 
-async fn connected(agent: &Agent, wanted: bool) {
+async fn connected(agent: &Agent, expected: bool) {
     let mut status = agent.status();
-    let changed = status.wait_for(|status| status.connected == wanted);
+    let changed = status.wait_for(|status| status.connected == expected);
     tokio::time::timeout(PATIENCE, changed)
         .await
         .unwrap()
@@ -128,10 +128,10 @@ async fn unacknowledged_results_are_backfilled_after_a_reconnect() {
     session.welcome(Sync::Resume).await;
     let mut backfill = fake.backfill().await;
     assert_eq!(backfill.open.session[..], [5; 16]);
-    let again = backfill.results().await;
-    assert_eq!(again.len(), 1);
+    let backfilled = backfill.results().await;
+    assert_eq!(backfilled.len(), 1);
     assert_eq!(
-        (&again[0].monitor, &again[0].run),
+        (&backfilled[0].monitor, &backfilled[0].run),
         (&seen.monitor, &seen.run)
     );
     backfill.ack(1).await;
@@ -251,13 +251,13 @@ async fn a_monitor_with_a_denied_address_is_reported_as_rejected() {
     let mut session = fake.session().await;
     session.welcome(Sync::Snapshot).await;
     let denied = monitor(1, "http://127.0.0.1:9/");
-    let fine = monitor(2, "https://up.example/");
+    let allowed = monitor(2, "https://up.example/");
     let mut backend = monitor(3, "https://up.example/");
     let mut http = backend.check.kind.http().unwrap().clone();
     http.connect_to = Some("127.0.0.1:9".parse().unwrap());
     Arc::make_mut(&mut backend.check).kind = Kind::Http(Box::new(http));
     session
-        .assign(vec![denied.into(), fine.into(), backend.into()])
+        .assign(vec![denied.into(), allowed.into(), backend.into()])
         .await;
     let ack = session.hear(assignment_ack).await;
     assert_eq!(ack.rejected.len(), 2);

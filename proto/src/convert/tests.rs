@@ -163,8 +163,8 @@ fn zero_and_overflowing_sequence_numbers_are_rejected() {
 
 #[test]
 fn a_monitor_of_an_unknown_kind_is_rejected_and_counts_in_the_digest() {
-    let younger = v1::assignment::Kind::Check(v1::CheckKind::default());
-    for kind in [None, Some(younger)] {
+    let newer = v1::assignment::Kind::Check(v1::CheckKind::default());
+    for kind in [None, Some(newer)] {
         let wire = v1::Assignment {
             monitor: Bytes::copy_from_slice(&[9; 16]),
             spec_hash: 77,
@@ -190,12 +190,19 @@ fn strings_from_an_agent_are_truncated_to_their_limits() {
         assertions: vec![long; 200],
         ..v1::Observation::default()
     }));
-    let seen = result_from_wire(wire, AGENT, SENT)
+    let observation = result_from_wire(wire, AGENT, SENT)
         .unwrap()
         .observation
         .unwrap();
-    assert!(seen.body_excerpt.len() <= vigilmon_common::result::EXCERPT_MAX);
-    assert!(seen.assertions.iter().map(String::len).sum::<usize>() < 300_000);
+    assert!(observation.body_excerpt.len() <= vigilmon_common::result::EXCERPT_MAX);
+    assert!(
+        observation
+            .assertions
+            .iter()
+            .map(String::len)
+            .sum::<usize>()
+            < 300_000
+    );
 }
 
 #[test]

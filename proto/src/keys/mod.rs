@@ -442,7 +442,7 @@ mod tests {
 
     #[test]
     fn without_flags_replaces_flags_with_key_names() {
-        for (said, read) in [
+        for (input, expected) in [
             (
                 "use --json '$.a == 1' instead",
                 "use json '$.a == 1' instead",
@@ -458,7 +458,7 @@ mod tests {
             ),
             ("a -- b", "a -- b"),
         ] {
-            assert_eq!(without_flags(said), read);
+            assert_eq!(without_flags(input), expected);
         }
     }
 }

@@ -305,7 +305,7 @@ mod tests {
     use super::super::{CHANNEL, HEARTBEAT, MONITOR, ROUTE, STATUS_PAGE, Table};
     use super::*;
 
-    /// Texts that each key takes.
+    /// Returns valid sample values for a key.
     fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
         match &key.value {
             ValueType::Text(_)

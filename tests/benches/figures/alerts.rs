@@ -107,9 +107,9 @@ fn failing(target: &Target) -> Vec<Instant> {
     times
 }
 
-fn line(what: &str, times: &[Duration], target: &str) {
+fn line(label: &str, times: &[Duration], target: &str) {
     println!(
-        "  {what:<38} p50 {:>7.1?}  p99 {:>7.1?}{target}",
+        "  {label:<38} p50 {:>7.1?}  p99 {:>7.1?}{target}",
         median(times),
         percentile(times, 99)
     );

@@ -9,28 +9,27 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_tests::up::Up;
 
-/// How many calls are under way at once.
 const CALLS: usize = 32;
 
-/// A connection, verified by the authority that the coordinator made.
+/// Connects over TLS, trusting the CA that the coordinator generated.
 pub(crate) async fn connect(up: &Up) -> Channel {
-    let authority = fs::read(up.authority()).expect("up writes it");
+    let ca = fs::read(up.authority()).expect("up writes it");
     let tls = ClientTlsConfig::new()
-        .ca_certificate(Certificate::from_pem(authority))
+        .ca_certificate(Certificate::from_pem(ca))
         .domain_name("localhost");
     let endpoint = Endpoint::from_shared(format!("https://{}", up.grpc())).expect("it is a URL");
     let endpoint = endpoint.tls_config(tls).expect("it is a certificate");
     endpoint.connect().await.expect("the coordinator listens")
 }
 
-/// The token of the coordinator's context file.
+/// Reads the token from the coordinator's context file.
 pub(crate) fn token(up: &Up) -> String {
     let context = up.context();
     let token = context["token"].as_str().expect("it has a token");
     token.to_owned()
 }
 
-/// A request that carries a token.
+/// Builds a request with a bearer token.
 pub(crate) fn authorised<T>(message: T, token: &str) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     let value: MetadataValue<_> = format!("Bearer {token}").parse().expect("tokens are ASCII");
@@ -50,7 +49,7 @@ pub(crate) fn http_spec(number: usize) -> v1::MonitorSpec {
     }
 }
 
-/// Saves monitors, each with a name and a specification.
+/// Creates monitors from (name, specification) pairs.
 pub(crate) async fn add_monitors(
     channel: Channel,
     token: &str,
@@ -60,7 +59,7 @@ pub(crate) async fn add_monitors(
     add_monitors_to_projects(channel, token, in_default).await;
 }
 
-/// Saves monitors, each with a project, a name and a specification.
+/// Creates monitors from (project, name, specification) tuples.
 pub(crate) async fn add_monitors_to_projects(
     channel: Channel,
     token: &str,
@@ -72,37 +71,37 @@ pub(crate) async fn add_monitors_to_projects(
             spec: Some(spec),
             ..Default::default()
         };
-        let ask = v1::CreateMonitorRequest {
+        let request = v1::CreateMonitorRequest {
             project,
             monitor: Some(monitor),
             ..Default::default()
         };
-        let ask = authorised(ask, token);
+        let request = authorised(request, token);
         let mut monitors = MonitorServiceClient::new(channel.clone());
-        async move { monitors.create_monitor(ask).await.map(drop) }
+        async move { monitors.create_monitor(request).await.map(drop) }
     });
     all(calls).await;
 }
 
-/// What calls answer, some of them under way at once; in the order in which they end.
+/// Runs the calls with limited concurrency, and returns the responses in order of completion.
 pub(crate) async fn all<T: Send + 'static>(
     calls: impl Iterator<Item = impl Future<Output = Result<T, tonic::Status>> + Send + 'static>,
 ) -> Vec<T> {
-    let mut answers = Vec::new();
-    let mut underway = JoinSet::new();
+    let mut responses = Vec::new();
+    let mut in_flight = JoinSet::new();
     for call in calls {
-        if underway.len() >= CALLS {
-            answers.push(done(underway.join_next().await));
+        if in_flight.len() >= CALLS {
+            responses.push(done(in_flight.join_next().await));
         }
-        underway.spawn(call);
+        in_flight.spawn(call);
     }
-    while !underway.is_empty() {
-        answers.push(done(underway.join_next().await));
+    while !in_flight.is_empty() {
+        responses.push(done(in_flight.join_next().await));
     }
-    answers
+    responses
 }
 
 fn done<T>(call: Option<Result<Result<T, tonic::Status>, tokio::task::JoinError>>) -> T {
-    let answer = call.expect("one is under way").expect("it does not panic");
-    answer.expect("it is allowed")
+    let response = call.expect("one is under way").expect("it does not panic");
+    response.expect("it is allowed")
 }

@@ -10,33 +10,32 @@ use tokio::net::TcpSocket;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// Connections at once: what a process may have open by default leaves room for as many.
+/// Stays within the default file descriptor limit.
 const AT_ONCE: usize = 800;
-/// So many addresses ping, for one has too few ports.
+/// The number of source addresses. A single address has too few ports.
 const ADDRESSES: u64 = 100;
-/// A job gives up then.
 const PING_WITHIN: Duration = Duration::from_secs(30);
 
 /// A burst that starts this long before a full minute is complete by then.
 const BURST_WITHIN: Duration = Duration::from_secs(25);
 
-/// What became of a burst.
+/// The measurements of a burst.
 pub(crate) struct Burst {
-    /// How many were answered well.
+    /// The number of pings that received status 200.
     pub(crate) answered: usize,
-    /// From the first connection to the last answer.
+    /// From the first connection to the last response.
     pub(crate) took: Duration,
-    /// How long each took by itself, in order.
+    /// The latency of each successful ping, in ascending order.
     pub(crate) each: Vec<Duration>,
 }
 
-/// Waits for the next full minute and sends it.
+/// Sends a burst at the start of the next minute.
 pub(crate) async fn at_the_full_minute(server: SocketAddr, paths: &[String]) -> Burst {
     tokio::time::sleep(until_full_minute()).await;
     send(server, paths).await
 }
 
-/// Sends it as soon as all pings can arrive in the same minute.
+/// Sends a burst as soon as all pings can arrive in the same minute.
 pub(crate) async fn within_one_minute(server: SocketAddr, paths: &[String]) -> Burst {
     if until_full_minute() < BURST_WITHIN {
         return at_the_full_minute(server, paths).await;
@@ -53,27 +52,27 @@ fn until_full_minute() -> Duration {
 
 async fn send(server: SocketAddr, paths: &[String]) -> Burst {
     let start = Instant::now();
-    let places = Arc::new(Semaphore::new(AT_ONCE));
+    let permits = Arc::new(Semaphore::new(AT_ONCE));
     let mut jobs = JoinSet::new();
     for (n, path) in (0..).zip(paths) {
-        let places = Arc::clone(&places);
+        let permits = Arc::clone(&permits);
         let request = format!("GET {path} HTTP/1.1\r\nhost: {server}\r\nconnection: close\r\n\r\n");
         jobs.spawn(async move {
-            let _place = places.acquire().await.expect("it is never closed");
+            let _permit = permits.acquire().await.expect("it is never closed");
             let start = Instant::now();
-            let answered = tokio::time::timeout(PING_WITHIN, ping(server, n, &request)).await;
-            let is_good = matches!(answered, Ok(Ok(answer)) if answer.starts_with(b"HTTP/1.1 200"));
-            is_good.then(|| start.elapsed())
+            let result = tokio::time::timeout(PING_WITHIN, ping(server, n, &request)).await;
+            let succeeded = matches!(result, Ok(Ok(answer)) if answer.starts_with(b"HTTP/1.1 200"));
+            succeeded.then(|| start.elapsed())
         });
     }
-    let each = jobs.join_all().await;
+    let latencies = jobs.join_all().await;
     let took = start.elapsed();
-    let mut each: Vec<Duration> = each.into_iter().flatten().collect();
-    each.sort();
+    let mut latencies: Vec<Duration> = latencies.into_iter().flatten().collect();
+    latencies.sort();
     Burst {
-        answered: each.len(),
+        answered: latencies.len(),
         took,
-        each,
+        each: latencies,
     }
 }
 
@@ -83,7 +82,7 @@ async fn ping(server: SocketAddr, n: u64, request: &str) -> std::io::Result<Vec<
     socket.bind((Ipv4Addr::new(127, 0, 2, host), 0).into())?;
     let mut stream = socket.connect(server).await?;
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await?;
-    Ok(answer)
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await?;
+    Ok(response)
 }

@@ -15,8 +15,8 @@ use crate::given;
 use crate::site::{Scheme, Site};
 use crate::timing::percentile;
 
-/// By its end the agent keeps as many results as those of [`agent::MONITORS`] at 30 s in the five
-/// minutes for which it keeps them.
+/// Long enough for the agent to accumulate as many results as [`agent::MONITORS`] at 30 s produce
+/// during its five-minute retention.
 const SECONDS: u64 = 45;
 /// The references keep no results, so a fraction of that time is enough for them.
 const REFERENCE_DIVISOR: u32 = 6;
@@ -32,14 +32,14 @@ impl Scheme {
     }
 }
 
-/// What checks took.
+/// The cost of a series of checks.
 struct Spent {
     checks: u64,
-    /// In how many seconds they were made.
+    /// Wall time in seconds.
     span: f64,
-    /// Seconds of CPU.
+    /// CPU time in seconds.
     cpu: f64,
-    /// How long each of them took, or a sample of them.
+    /// The durations of all checks, or of a sample.
     took: Vec<Duration>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn print() {
         agent::MONITORS,
     );
     for scheme in [Scheme::Http, Scheme::Https] {
-        let (least_sockets, least_exporter) = match scheme {
+        let (sockets_target, exporter_target) = match scheme {
             Scheme::Http => (0.8, 5.0),
             Scheme::Https => (0.9, 3.0),
         };
@@ -70,23 +70,23 @@ pub(crate) fn print() {
         let agent = agent::check(&site, scheme, span);
         let checks = &agent.spent;
         println!(
-            "  {scheme:<5} {:>6.0} per CPU-second: {:.2} of plain sockets   (target >= {least_sockets}), \
-             {:.1} x blackbox_exporter   (target >= {least_exporter})",
+            "  {scheme:<5} {:>6.0} per CPU-second: {:.2} of plain sockets   (target >= {sockets_target}), \
+             {:.1} x blackbox_exporter   (target >= {exporter_target})",
             checks.per_cpu(),
             checks.per_cpu() / sockets.per_cpu(),
             checks.per_cpu() / exporter.per_cpu(),
         );
-        for (name, spent) in [
+        for (name, cost) in [
             ("agent", checks),
             ("sockets", &sockets),
             ("exporter", &exporter),
         ] {
             println!(
                 "        {name:<8} {:>5.0}/s, {:>6.1} us of CPU each; took p50 {:>7.0?}, p99 {:>7.0?}",
-                spent.rate(),
-                1e6 / spent.per_cpu(),
-                percentile(&spent.took, 50),
-                percentile(&spent.took, 99),
+                cost.rate(),
+                1e6 / cost.per_cpu(),
+                percentile(&cost.took, 50),
+                percentile(&cost.took, 99),
             );
         }
         println!(

@@ -51,7 +51,7 @@ fn results() {
         Options::coordinator(),
         Options::coordinator().args(&["--store", &postgres.url()]),
     ];
-    let [(embedded, _), (shared, of_database)] = options.map(|options| {
+    let [(embedded, _), (shared, database_cpu)] = options.map(|options| {
         let mut up = Up::start(&options);
         let mut agent = wait_for(Agent::of(&up));
         let before = (cpu(up.process().id()), cpu_with_children(postgres.id()));
@@ -66,7 +66,7 @@ fn results() {
         "  results per CPU-second at {RESULTS_A_SECOND}/s: {shared:.0}, embedded {embedded:.0}: {ratio:.2}   (target >= 0.8)"
     );
 
-    // As many rows of the median size at the same pace, by unnamed statements too.
+    // Baseline: the same number of median-size rows at the same rate, also with unnamed statements.
     let groups: u64 = postgres
         .sql("SELECT count(*) FROM vigilmon.history_log")
         .parse()
@@ -87,20 +87,20 @@ fn results() {
         &format!("-Dv={group}"),
         "-f",
     ]);
-    let done = pgbench
+    let output = pgbench
         .arg(script.path())
         .arg(postgres.url())
         .output()
         .expect("pgbench can be started");
-    assert!(done.status.success(), "{done:?}");
+    assert!(output.status.success(), "{output:?}");
     let bare = cpu_with_children(postgres.id()) - before;
-    let ratio = of_database / bare;
+    let ratio = database_cpu / bare;
     println!(
-        "  CPU of the database for {groups} groups: {of_database:.2} s, bare INSERTs {bare:.2} s: {ratio:.2}   (target <= 2)"
+        "  CPU of the database for {groups} groups: {database_cpu:.2} s, bare INSERTs {bare:.2} s: {ratio:.2}   (target <= 2)"
     );
 }
 
-/// Each ping by a connection and a full handshake of its own, 32 at once.
+/// Each ping uses a new connection and a full handshake, with 32 in parallel.
 fn pings() {
     let (postgres, shared) = (
         database(),
@@ -110,7 +110,7 @@ fn pings() {
         .issue(shared.path(), |_| {})
         .map(|file| file.display().to_string());
     let nodes = [(); 2].map(|()| {
-        let folder = tempfile::tempdir().expect("a folder can be made");
+        let directory = tempfile::tempdir().expect("a folder can be made");
         let [http, metrics] = [(); 2].map(|()| format!("127.0.0.1:{}", ports::free()));
         let options = Options::coordinator()
             .args(&[
@@ -129,16 +129,18 @@ fn pings() {
                 "--http-tls-key-file",
                 &key,
             ]);
-        let process = launch_in(folder.path(), &options);
+        let process = launch_in(directory.path(), &options);
         wait::until_true("it is ready", WITHIN, || {
             background::get(&format!("http://{metrics}/health/ready"))
-                .is_some_and(|answer| answer.status == 200)
+                .is_some_and(|response| response.status == 200)
         });
-        (process, http, folder)
+        (process, http, directory)
     });
-    let (leader, at_leader, folder) = &nodes[0];
-    let cli =
-        vigilmon_tests::cli::Cli::new(&folder.path().join("data/context.toml"), folder.path());
+    let (leader, leader_address, directory) = &nodes[0];
+    let cli = vigilmon_tests::cli::Cli::new(
+        &directory.path().join("data/context.toml"),
+        directory.path(),
+    );
     let url = cli.ok(&["heartbeat", "add", "job", "--every", "1h"]);
     let [direct, forwarded] = nodes.each_ref().map(|(_, http, _)| {
         let before = cpu(leader.id());
@@ -152,13 +154,13 @@ fn pings() {
             "--no-sessionid",
             "-HConnection: close",
         ]);
-        let done = curl
+        let output = curl
             .arg(format!(
                 "{}?n=[1-{PINGS}]",
-                url.trim().replace(at_leader, http)
+                url.trim().replace(leader_address, http)
             ))
             .output();
-        assert!(done.expect("curl can be started").stdout == b"OK".repeat(PINGS as usize));
+        assert!(output.expect("curl can be started").stdout == b"OK".repeat(PINGS as usize));
         (cpu(leader.id()) - before) * 1e6 / f64::from(PINGS)
     });
     let ratio = forwarded / direct;
@@ -167,7 +169,7 @@ fn pings() {
     );
 }
 
-/// From the signal until another coordinator leads and has all agents.
+/// Measures the time from the signal until all agents are connected to a new leader.
 fn take_over() {
     let (postgres, target) = (database(), Target::start());
     let mut cluster = Cluster::start(&postgres.url(), 3);

@@ -93,7 +93,7 @@ fn measure(name: &str, outcome: &Outcome) {
                 first_byte: Some(TOOK / 2),
                 ..Phases::default()
             },
-            // The least that an agent sends with a failure: no excerpt of a body.
+            // The minimal observation of a failure, without a body excerpt.
             observation: outcome.is_down().then(|| {
                 Box::new(Observation {
                     status_code: Some(503),

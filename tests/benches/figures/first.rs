@@ -12,7 +12,7 @@ pub(crate) fn print() {
     let up = Up::start(&Options::new());
     let ready = start.elapsed();
     let cli = up.cli();
-    let asked = Instant::now();
+    let added_at = Instant::now();
     cli.ok(&[
         "monitor",
         "add",
@@ -28,6 +28,6 @@ pub(crate) fn print() {
     println!("\nup, empty folder, to ready:              {:>8.0?}", ready);
     println!(
         "monitor added to its first verdict:      {:>8.0?}   (target < 5 s)",
-        asked.elapsed()
+        added_at.elapsed()
     );
 }

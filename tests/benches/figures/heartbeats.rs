@@ -20,17 +20,16 @@ use crate::wrk::Load;
 use crate::{api, given};
 
 const HEARTBEATS: u64 = 100_000;
-/// How long each load lasts.
+/// The duration of each load test.
 const SPAN: Duration = Duration::from_secs(8);
-/// How long it is watched at rest.
+/// How long the idle coordinator is measured.
 const REST: Duration = Duration::from_secs(10);
-/// Connections of a load.
 const CONNECTIONS: u32 = 128;
-/// The grace of those that expect a ping every minute.
+/// The grace period of the heartbeats that expect a ping every minute.
 const GRACE_SECONDS: i64 = 30;
 const DAY_SECONDS: i64 = 86_400;
 const PAGE: i32 = 1000;
-/// What Healthchecks, the open source, was seen to take in a second.
+/// The observed pings per second of open-source Healthchecks.
 const HEALTHCHECKS: f64 = 250.0;
 
 pub(crate) fn print() {
@@ -78,13 +77,13 @@ pub(crate) fn print() {
     full_minutes(&mut up, &options, &minutely);
 }
 
-/// Nothing is due, for nothing was ever pinged.
+/// No deadline is pending, because no heartbeat has been pinged yet.
 fn rest(up: &mut Up) {
     let process = up.process().id();
-    let [spent] = CpuClock::measure([process], REST);
+    let [cpu_seconds] = CpuClock::measure([process], REST);
     println!(
         "  at rest: {:.2} % of a CPU, {:.1} MB",
-        100.0 * spent / REST.as_secs_f64(),
+        100.0 * cpu_seconds / REST.as_secs_f64(),
         resident(process)
     );
 }
@@ -97,14 +96,14 @@ fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
     let first = wait_for(burst::within_one_minute(server, paths));
     let before = cpu(up.process().id());
     let second = wait_for(burst::at_the_full_minute(server, paths));
-    let spent = cpu(up.process().id()) - before;
+    let cpu_seconds = cpu(up.process().id()) - before;
     let minute = full_minute(SystemTime::now() - second.took);
-    // As a power cut would: what was answered must be there all the same.
+    // Simulate a crash. Every acknowledged ping must survive it.
     up.process().kill();
     let start = Instant::now();
     up.start_again(options);
     let started = start.elapsed();
-    let heard = wait_for(heard_since(up, minute));
+    let count = wait_for(heard_since(up, minute));
     println!(
         "  {} pings at a full minute, each by a connection of its own:",
         paths.len()
@@ -116,18 +115,18 @@ fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
     std::thread::sleep(left.unwrap_or_default());
     let incidents = up.cli().rows(&["incident", "list"]).len();
     println!(
-        "    {spent:.1} CPU-s; after a kill and a start of {started:.1?} {heard} of them are there; \
+        "    {cpu_seconds:.1} CPU-s; after a kill and a start of {started:.1?} {count} of them are there; \
          {incidents} alarms"
     );
 }
 
-fn line(what: &str, burst: &Burst) {
-    let at = |part: usize| {
-        let place = (burst.each.len() * part / 100).min(burst.each.len().saturating_sub(1));
-        burst.each.get(place).copied().unwrap_or_default()
+fn line(label: &str, burst: &Burst) {
+    let at = |percent: usize| {
+        let index = (burst.each.len() * percent / 100).min(burst.each.len().saturating_sub(1));
+        burst.each.get(index).copied().unwrap_or_default()
     };
     println!(
-        "    {what:<28} {} answered in {:.1?}, p50 {:.1?}, p99 {:.1?}",
+        "    {label:<28} {} answered in {:.1?}, p50 {:.1?}, p99 {:.1?}",
         burst.answered,
         burst.took,
         at(50),
@@ -135,9 +134,9 @@ fn line(what: &str, burst: &Burst) {
     );
 }
 
-fn report(what: &str, load: &Load, target: &str) {
+fn report(label: &str, load: &Load, target: &str) {
     println!(
-        "  {what:<32} {:>7.0}/s, {:>7.0} per CPU-second, p50 {:>6.1?}, p99 {:>6.1?}, {} lost{target}",
+        "  {label:<32} {:>7.0}/s, {:>7.0} per CPU-second, p50 {:>6.1?}, p99 {:>6.1?}, {} lost{target}",
         load.rate(),
         load.per_cpu(),
         load.p50,
@@ -175,7 +174,7 @@ fn seconds(seconds: i64) -> prost_types::Duration {
     prost_types::Duration { seconds, nanos: 0 }
 }
 
-/// Saves heartbeats, each with a name and a specification; where their jobs ping.
+/// Creates heartbeats from (name, specification) pairs, and returns their ping paths.
 pub(crate) async fn add(
     channel: Channel,
     token: &str,
@@ -187,50 +186,50 @@ pub(crate) async fn add(
             spec: Some(spec),
             ..Default::default()
         };
-        let ask = v1::CreateHeartbeatRequest {
+        let request = v1::CreateHeartbeatRequest {
             heartbeat: Some(heartbeat),
             ..Default::default()
         };
-        let ask = api::authorised(ask, token);
+        let request = api::authorised(request, token);
         let mut heartbeats = HeartbeatServiceClient::new(channel.clone());
         async move {
-            let made = heartbeats.create_heartbeat(ask).await?.into_inner();
-            let path = made
+            let created = heartbeats.create_heartbeat(request).await?.into_inner();
+            let path = created
                 .ping_url
                 .find("/ping/")
-                .map(|at| made.ping_url[at..].to_owned());
+                .map(|at| created.ping_url[at..].to_owned());
             Ok(path.expect("its ping URL is answered"))
         }
     });
     api::all(calls).await
 }
 
-/// How many heartbeats have heard of their jobs since a time.
+/// Counts the heartbeats whose last ping was at or after `since`.
 async fn heard_since(up: &Up, since: SystemTime) -> usize {
     let token = api::token(up);
     let mut heartbeats = HeartbeatServiceClient::new(api::connect(up).await);
     let since = since.duration_since(SystemTime::UNIX_EPOCH);
     let since = since.expect("the clock is not before 1970").as_secs();
-    let mut heard = 0;
+    let mut count = 0;
     let mut page_token = String::new();
     loop {
-        let ask = v1::ListHeartbeatsRequest {
+        let request = v1::ListHeartbeatsRequest {
             page_size: PAGE,
             page_token,
             ..Default::default()
         };
         let page = heartbeats
-            .list_heartbeats(api::authorised(ask, &token))
+            .list_heartbeats(api::authorised(request, &token))
             .await;
         let page = page.expect("heartbeats can be listed").into_inner();
         let states = page.heartbeats.into_iter().filter_map(|h| h.state);
         let pinged = states.filter_map(|state| state.last_ping_time);
-        heard += pinged
+        count += pinged
             .filter(|at| at.seconds.unsigned_abs() >= since)
             .count();
         page_token = page.next_page_token;
         if page_token.is_empty() {
-            return heard;
+            return count;
         }
     }
 }

@@ -100,8 +100,8 @@ fn run((name, print): Benchmark) -> bool {
     completed
 }
 
-/// A number from the environment.
-fn given(variable: &str, otherwise: u64) -> u64 {
+/// Reads a number from an environment variable.
+fn given(variable: &str, fallback: u64) -> u64 {
     let text = std::env::var(variable).ok();
-    text.map_or(otherwise, |text| text.parse().expect("it is a number"))
+    text.map_or(fallback, |text| text.parse().expect("it is a number"))
 }

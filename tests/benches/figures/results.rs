@@ -24,39 +24,39 @@ use crate::usage::cpu;
 
 const REGION: &str = "load";
 const MONITORS: usize = 1000;
-/// Results a second, one pace after the other: for how many seconds, and how many a CPU-second should
-/// take in. Slow ones take longer, since the system accounts hundredths of a second.
+/// The load stages: results per second, duration in seconds, and target results per CPU-second. Low
+/// rates run longer, because the kernel counts CPU time in hundredths of a second.
 const PACES: [(u64, u64, u32); 4] = [
     (1_000, 30, 150_000),
     (10_000, 10, 300_000),
     (30_000, 10, 300_000),
     (60_000, 10, 300_000),
 ];
-/// How often the sender looks at the clock.
+/// How often the sender checks whether a batch is due.
 const TICK: Duration = Duration::from_millis(2);
 
 pub(crate) fn print() {
     let mut up = Up::start(&Options::new());
     let coordinator = up.process().id();
     println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH_MAX}):");
-    let mut taken_in = 0.0;
+    let mut ingest_rate = 0.0;
     wait_for(async {
         let mut agent = Agent::of(&up).await;
-        for (pace, seconds, target) in PACES {
+        for (rate, seconds, target) in PACES {
             let before = cpu(coordinator);
             let start = Instant::now();
-            let acked = agent.run(pace, Duration::from_secs(seconds)).await;
-            let (spent, took) = (cpu(coordinator) - before, start.elapsed().as_secs_f64());
-            taken_in = acked as f64 / spent;
+            let acked = agent.run(rate, Duration::from_secs(seconds)).await;
+            let (cpu_seconds, took) = (cpu(coordinator) - before, start.elapsed().as_secs_f64());
+            ingest_rate = acked as f64 / cpu_seconds;
             println!(
-                "  {pace:>6}/s asked, {:>6.0}/s acked: {:>8.0} per CPU-second   (target >= {target})",
+                "  {rate:>6}/s asked, {:>6.0}/s acked: {:>8.0} per CPU-second   (target >= {target})",
                 acked as f64 / took,
-                taken_in,
+                ingest_rate,
             );
         }
     });
     drop(up);
-    summaries::print(taken_in);
+    summaries::print(ingest_rate);
 }
 
 async fn add_monitors(up: &Up, channel: Channel) {
@@ -80,7 +80,7 @@ async fn add_monitors(up: &Up, channel: Channel) {
     api::add_monitors(channel, &token, specs).await;
 }
 
-/// The played agent.
+/// A simulated agent.
 pub(crate) struct Agent {
     say: mpsc::Sender<v1::AgentMessage>,
     hear: tonic::Streaming<v1::CoordinatorMessage>,
@@ -100,9 +100,9 @@ impl Agent {
         Self::join(channel, token.trim()).await
     }
 
-    /// Connects and takes its assignment.
+    /// Connects and receives the assignment.
     async fn join(channel: Channel, token: &str) -> Self {
-        let (say, said) = mpsc::channel(1024);
+        let (outbound, queue) = mpsc::channel(1024);
         let mut client = AgentServiceClient::new(channel);
         let hello = v1::Hello {
             name: "load".to_owned(),
@@ -118,14 +118,14 @@ impl Agent {
         let first = v1::AgentMessage {
             message: Some(Say::Hello(hello)),
         };
-        say.send(first).await.expect("the stream is open");
+        outbound.send(first).await.expect("the stream is open");
         let opened = client
-            .session(authorised(ReceiverStream::new(said), token))
+            .session(authorised(ReceiverStream::new(queue), token))
             .await;
-        let hear = opened.expect("the session is accepted").into_inner();
+        let inbound = opened.expect("the session is accepted").into_inner();
         let mut agent = Self {
-            say,
-            hear,
+            say: outbound,
+            hear: inbound,
             monitors: vec![],
             next: 0,
             sent: 0,
@@ -139,13 +139,13 @@ impl Agent {
     }
 
     async fn hear_one(&mut self) {
-        let heard = self
+        let received = self
             .hear
             .message()
             .await
             .expect("the session stands")
             .expect("it goes on");
-        match heard.message.expect("a message says something") {
+        match received.message.expect("a message says something") {
             Heard::Welcome(welcome) => {
                 self.credits = welcome.credits.into();
                 let done = v1::VoteSummary {
@@ -196,15 +196,15 @@ impl Agent {
         self.say.send(message).await.expect("the session stands");
     }
 
-    /// Sends at a pace for a while and waits until all is acknowledged; how many results that were.
-    pub(crate) async fn run(&mut self, pace: u64, span: Duration) -> u64 {
+    /// Sends `rate` results per second for `span`. Returns their number once all are acknowledged.
+    pub(crate) async fn run(&mut self, rate: u64, span: Duration) -> u64 {
         let (start, first) = (Instant::now(), self.sent);
         let mut tick = tokio::time::interval(TICK);
         let mut due = VecDeque::new();
         loop {
             tokio::select! {
                 _ = tick.tick() => {
-                    let by_now = start.elapsed().min(span).as_millis() as u64 * pace / 1000;
+                    let by_now = start.elapsed().min(span).as_millis() as u64 * rate / 1000;
                     while self.sent + due.len() as u64 * BATCH_MAX as u64 + BATCH_MAX as u64 <= first + by_now {
                         due.push_back(());
                     }

@@ -25,7 +25,7 @@ use crate::{api, summaries};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 const CHECKS: u32 = 7 * 24 * 360;
-/// The checks of five minutes are sealed together.
+/// Five minutes of checks are compacted into one block.
 const CHECKS_PER_BLOCK: u32 = 30;
 const RUNS: usize = 5;
 

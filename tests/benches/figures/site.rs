@@ -16,7 +16,6 @@ use crate::installation;
 
 pub(crate) const MANY_HOSTS: u8 = 100;
 
-/// How it is asked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Scheme {
     Http,
@@ -47,16 +46,16 @@ impl Site {
     }
 
     pub(crate) fn start(hosts: u8) -> Self {
-        let folder = TempDir::with_prefix("vigilmon-site-").expect("a folder can be made");
-        // nginx runs as somebody else, and the key is made for this run alone.
-        fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).expect("it is ours");
-        certify(&folder, hosts);
+        let directory = TempDir::with_prefix("vigilmon-site-").expect("a folder can be made");
+        // nginx runs as another user. The key is generated for this run only.
+        fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).expect("it is ours");
+        certify(&directory, hosts);
         let (port, tls_port) = (ports::free(), ports::free());
         let listen = (0..hosts).map(|n| {
             let ip = ip(n);
             format!("        listen {ip}:{port};\n        listen {ip}:{tls_port} ssl;\n")
         });
-        let files = folder.path().display();
+        let files = directory.path().display();
         let server = format!(
             "{}        ssl_certificate {files}/cert.pem;\n        ssl_certificate_key {files}/key.pem;\n\
              \x20       ssl_protocols TLSv1.2 TLSv1.3;\n\
@@ -66,19 +65,19 @@ impl Site {
         );
         Self {
             _nginx: Nginx::start(port, &server),
-            folder,
+            folder: directory,
             hosts,
             port,
             tls_port,
         }
     }
 
-    /// The file of the authority that signed its certificate.
+    /// The path of the CA certificate.
     pub(crate) fn authority(&self) -> PathBuf {
         self.folder.path().join("ca.pem")
     }
 
-    /// One of its addresses, in turns.
+    /// Selects an address round-robin by `n`.
     pub(crate) fn address(&self, scheme: Scheme, n: usize) -> SocketAddr {
         let port = match scheme {
             Scheme::Http => self.port,
@@ -88,7 +87,7 @@ impl Site {
         SocketAddr::new(ip(host).into(), port)
     }
 
-    /// The URL of one of its addresses.
+    /// The URL of the `n`th address.
     pub(crate) fn url(&self, scheme: Scheme, n: usize) -> String {
         format!("{scheme}://{}/", self.address(scheme, n))
     }
@@ -114,22 +113,24 @@ fn ip(host: u8) -> Ipv4Addr {
     Ipv4Addr::new(127, 0, 3, 1 + host)
 }
 
-/// Writes a certificate for all addresses, its key and the authority that signed it.
-fn certify(folder: &TempDir, hosts: u8) {
-    let mut authority = CertificateParams::default();
-    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+/// Writes a certificate for all addresses, its key and its CA certificate.
+fn certify(directory: &TempDir, hosts: u8) {
+    let mut ca = CertificateParams::default();
+    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key can be made");
-    let signed = authority.self_signed(&key).expect("it can be signed");
-    let issuer = Issuer::new(authority, key);
+    let signed = ca.self_signed(&key).expect("it can be signed");
+    let issuer = Issuer::new(ca, key);
     let names: Vec<String> = (0..hosts).map(|n| ip(n).to_string()).collect();
-    let own = CertificateParams::new(names).expect("the names are good");
-    let own_key = KeyPair::generate().expect("a key can be made");
-    let own = own.signed_by(&own_key, &issuer).expect("it can be signed");
+    let leaf = CertificateParams::new(names).expect("the names are good");
+    let leaf_key = KeyPair::generate().expect("a key can be made");
+    let leaf = leaf
+        .signed_by(&leaf_key, &issuer)
+        .expect("it can be signed");
     for (name, text) in [
         ("ca.pem", signed.pem()),
-        ("cert.pem", own.pem()),
-        ("key.pem", own_key.serialize_pem()),
+        ("cert.pem", leaf.pem()),
+        ("key.pem", leaf_key.serialize_pem()),
     ] {
-        fs::write(folder.path().join(name), text).expect("the folder can be written to");
+        fs::write(directory.path().join(name), text).expect("the folder can be written to");
     }
 }

@@ -31,7 +31,7 @@ pub(crate) fn print() {
     assert_eq!((live.lost, page.lost), (0, 0), "all were answered");
 }
 
-/// Makes a page of these monitors and heartbeats.
+/// Creates a status page with these monitors and heartbeats.
 pub(crate) fn publish(up: &Up, monitors: &[String]) {
     let page = serde_json::json!({ "name": "acme", "title": "Acme", "monitors": monitors });
     let file = up.folder().join("page.yaml");

@@ -21,11 +21,11 @@ use crate::{api, given, heartbeats};
 
 const OUTAGES: u64 = 3_000;
 const CHANNELS: usize = 20;
-/// Of so many runs the median counts.
+/// The median of this many runs is reported.
 const RUNS: usize = 3;
 const ALL_WITHIN: Duration = Duration::from_secs(300);
 
-/// Keeps each body and when it came, and does nothing else that would take time.
+/// A minimal webhook receiver that only records each body and its arrival time.
 type Sink = Served<Vec<(Instant, Bytes)>>;
 
 pub(crate) fn print() {
@@ -75,7 +75,8 @@ fn requests(outages: usize) {
     );
 }
 
-/// Seconds from the first failure to the last message of the channels that answer, and their bodies.
+/// Returns the seconds from the first failure to the last notification on the responsive channels,
+/// and the request bodies.
 fn webhooks(outages: usize, one_hangs: bool) -> (f64, Vec<Bytes>) {
     let (up, sink) = (Up::start(&Options::new()), sink());
     let paths = ["take"; CHANNELS - 1]
@@ -107,7 +108,7 @@ fn bare_client(bodies: Vec<Bytes>) -> f64 {
     start.elapsed().as_secs_f64()
 }
 
-/// Returns when the first one failed.
+/// Creates heartbeats and reports a failure for each. Returns the time of the first failure.
 pub(crate) fn fail_all(up: &Up, outages: usize) -> Instant {
     let jobs = (0..outages).map(|n| (format!("job-{n}"), heartbeats::every_day()));
     let paths =
@@ -120,7 +121,7 @@ pub(crate) fn fail_all(up: &Up, outages: usize) -> Instant {
     )
 }
 
-/// Posts as many at once as the notifier does; returns when it began.
+/// Posts with the same concurrency as the notifier, and returns the start time.
 fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
     let client = reqwest::Client::builder()
         .no_proxy()
@@ -133,9 +134,9 @@ fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
         let next = move || posts.lock().expect("no sender panics with it").pop();
         async move {
             while let Some((url, body)) = next() {
-                let answer = client.post(url).body(body).send().await;
-                let answer = answer.and_then(reqwest::Response::error_for_status);
-                answer
+                let response = client.post(url).body(body).send().await;
+                let response = response.and_then(reqwest::Response::error_for_status);
+                response
                     .expect("it is taken")
                     .bytes()
                     .await
@@ -154,15 +155,15 @@ fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
 }
 
 fn sink() -> Sink {
-    let take = async |State(taken): State<Shared<Vec<_>>>, body: Bytes| {
+    let record = async |State(received): State<Shared<Vec<_>>>, body: Bytes| {
         // A copy, so that the connection's whole buffer is not kept with it.
-        taken
+        received
             .lock()
             .push((Instant::now(), Bytes::copy_from_slice(&body)));
     };
     Served::start(
         axum::Router::new()
-            .route("/take", post(take))
+            .route("/take", post(record))
             .route("/hang", post(std::future::pending::<()>)),
     )
 }

@@ -28,20 +28,20 @@ const DAY: Duration = Duration::from_hours(24);
 /// 2026-03-01 00:00 UTC.
 const START: Time = Time::from_secs(1_772_323_200);
 
-/// Prints both; `taken_in` is how many results the coordinator takes in with a second of CPU.
-pub(crate) fn print(taken_in: f64) {
+/// `ingest_rate` is the number of results that the coordinator ingests per CPU-second.
+pub(crate) fn print(ingest_rate: f64) {
     println!(
         "\nsummaries ({MONITORS} monitors x {} regions x {EVERY:?}, {DAYS} days):",
         REGIONS.len()
     );
-    let folder = tempfile::tempdir().expect("there is room");
-    let data = DataDir::open(&folder.path().join("data")).expect("it is empty");
+    let directory = tempfile::tempdir().expect("there is room");
+    let data = DataDir::open(&directory.path().join("data")).expect("it is empty");
     wait_for(async {
         let opened = store::open(&data, Epoch::from_bytes([1; 16]), Arc::new(Plain)).await;
         let history = opened.expect("it is empty").stores.history;
         let (end, mut now) = (START + DAY * DAYS, START);
-        let (mut results, mut spent) = (0, 0.0);
-        // A little longer, until the last hour is old enough.
+        let (mut results, mut cpu_seconds) = (0, 0.0);
+        // Continue until the last hour is old enough to be summarized.
         while now < end + Duration::from_hours(2) {
             if now < end {
                 let group = group(now);
@@ -53,12 +53,12 @@ pub(crate) fn print(taken_in: f64) {
             sealed.expect("there is room");
             let before = cpu(std::process::id());
             while history.summarise(now).await.expect("there is room") {}
-            spent += cpu(std::process::id()) - before;
+            cpu_seconds += cpu(std::process::id()) - before;
         }
-        let summarised = results as f64 / spent;
+        let summarised = results as f64 / cpu_seconds;
         println!(
             "  {summarised:>8.0} results per CPU-second: {:.2} of what it takes to take them in   (target <= 0.2)",
-            taken_in / summarised
+            ingest_rate / summarised
         );
         let before = history.size().await.expect("it is there");
         let dropped = history.drop_summaries_before(end + DAY * 60).await;
@@ -80,7 +80,7 @@ pub(crate) fn print(taken_in: f64) {
     });
 }
 
-/// The results of all monitors in all regions until the next sealing.
+/// The results of all monitors in all regions until the next compaction.
 fn group(from: Time) -> Vec<RegionResult> {
     let mut group = Vec::new();
     for (agent, region) in (1..).zip(REGIONS) {
@@ -98,15 +98,15 @@ fn group(from: Time) -> Vec<RegionResult> {
     group
 }
 
-/// A check of an HTTPS target: 60 to 180 ms, and one in sixty-four four times that.
+/// An HTTPS check result of 60 to 180 ms. One in 64 takes four times as long.
 pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
     let mixed = (monitor + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
         ^ (slot.as_millis().unsigned_abs() + u64::from(agent)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let chance = (mixed ^ mixed >> 31).wrapping_mul(0x94d0_49bb_1331_11eb) >> 40;
-    let slow = if chance.is_multiple_of(64) { 4 } else { 1 };
-    let took = Duration::from_micros((60_000 + chance % 60_000 + chance / 64 % 60_000) * slow);
+    let random = (mixed ^ mixed >> 31).wrapping_mul(0x94d0_49bb_1331_11eb) >> 40;
+    let slow = if random.is_multiple_of(64) { 4 } else { 1 };
+    let took = Duration::from_micros((60_000 + random % 60_000 + random / 64 % 60_000) * slow);
     let mut id = [0; 16];
-    // Shards and parts go by all of an id, as of random ones.
+    // Shards and parts depend on the whole ID, so vary all of it, as random IDs do.
     id[..8].copy_from_slice(&monitor.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
     id[8..].copy_from_slice(&monitor.to_be_bytes());
     CheckResult {
@@ -116,14 +116,14 @@ pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
         meaning: Meaning(monitor),
         started: slot + Duration::from_millis(1),
         took,
-        lateness: Duration::from_micros(1000 + chance % 500),
+        lateness: Duration::from_micros(1000 + random % 500),
         outcome: Outcome::Up,
         phases: Phases {
             dns: Some(took / 20),
             connect: Some(took / 5),
             tls: Some(took / 4),
             first_byte: Some(took / 2),
-            transfer: Some(Duration::from_micros(chance % 300)),
+            transfer: Some(Duration::from_micros(random % 300)),
         },
         observation: None,
         certificate: None,

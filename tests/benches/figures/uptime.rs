@@ -12,7 +12,7 @@ use crate::{api, pages, status_page};
 
 const MONITORS: usize = 10_000;
 const DAYS: &str = "90";
-/// What the status page shows of them.
+/// The number of monitors on the status page.
 const ENTRIES: usize = 50;
 
 pub(crate) fn print() {

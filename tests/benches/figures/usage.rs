@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The unit of the system's accounting, on every Linux that we know.
+/// `USER_HZ`, the unit of CPU accounting on Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The CPU time of a process in nanoseconds, for loads that are too light to measure in ticks.
@@ -55,15 +55,15 @@ pub(crate) fn cpu(process: u32) -> f64 {
     spent(&format!("/proc/{process}/stat"))
 }
 
-/// Seconds of CPU that the thread which asks has used.
+/// Seconds of CPU that the calling thread has used.
 pub(crate) fn cpu_of_thread() -> f64 {
     spent("/proc/thread-self/stat")
 }
 
-/// Seconds of CPU that a process and its children have used, those that have ended too.
+/// Seconds of CPU that a process and its children have used, including children that have exited.
 pub(crate) fn cpu_with_children(process: u32) -> f64 {
     let all = fs::read_dir("/proc").expect("the system has it").flatten();
-    let all = all.filter_map(|one| fs::read_to_string(one.path().join("stat")).ok());
+    let all = all.filter_map(|entry| fs::read_to_string(entry.path().join("stat")).ok());
     let all = all.filter(|stat| stat.contains(") "));
     let family = all.filter(|stat| {
         stat.starts_with(&format!("{process} ")) || sum(stat, 1..2) == f64::from(process)
@@ -75,17 +75,17 @@ fn spent(stat: &str) -> f64 {
     sum(&fs::read_to_string(stat).expect("it runs"), 11..13) / TICKS_PER_SECOND
 }
 
-/// Adds up fields of a `stat` file, counted from the one behind the name.
-fn sum(stat: &str, wanted: std::ops::Range<usize>) -> f64 {
+/// Adds up fields of a `stat` file. Index 0 is the field after the process name.
+fn sum(stat: &str, indices: std::ops::Range<usize>) -> f64 {
     let (_, fields) = stat.rsplit_once(") ").expect("its name is in parentheses");
     let ticks = |field: usize| {
         let text = fields.split(' ').nth(field).expect("the system writes it");
         text.parse::<f64>().expect("it is a number")
     };
-    wanted.map(ticks).sum()
+    indices.map(ticks).sum()
 }
 
-/// Memory that a process holds, in MB.
+/// Resident memory in MB.
 pub(crate) fn resident(process: u32) -> f64 {
     memory(process, "VmRSS:")
 }
@@ -95,7 +95,7 @@ pub(crate) fn anonymous(process: u32) -> f64 {
     memory(process, "RssAnon:")
 }
 
-/// The most memory that a process ever held, in MB.
+/// Peak resident memory in MB.
 pub(crate) fn peak(process: u32) -> f64 {
     memory(process, "VmHWM:")
 }

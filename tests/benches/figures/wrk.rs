@@ -11,24 +11,23 @@ use crate::usage::cpu;
 
 const THREADS: &str = "2";
 
-/// What a load came to.
+/// The results of a load test.
 pub(crate) struct Load {
-    /// Requests that were answered.
+    /// The number of completed requests.
     pub(crate) requests: f64,
-    /// How long it took.
     pub(crate) took: Duration,
-    /// Requests that were refused, cut or not answered in time.
+    /// Requests that were rejected, interrupted or timed out.
     pub(crate) lost: u64,
-    /// Half of the answers came sooner.
+    /// Median latency.
     pub(crate) p50: Duration,
-    /// All but one in a hundred came sooner.
+    /// 99th percentile latency.
     pub(crate) p99: Duration,
-    /// Seconds of CPU that the coordinator spent on it.
+    /// The coordinator's CPU time in seconds.
     pub(crate) cpu: f64,
 }
 
 impl Load {
-    /// Asks a coordinator for these paths, in turns, by so many connections.
+    /// Requests `paths` round-robin from a coordinator for `span`.
     pub(crate) fn run(up: &mut Up, paths: &[String], connections: u32, span: Duration) -> Self {
         let file = up.folder().join("paths");
         fs::write(&file, paths.join("\n")).expect("the file can be written");
@@ -37,7 +36,7 @@ impl Load {
         wrk.args(["--threads", THREADS])
             .args(["--connections", &connections.to_string()])
             .args(["--duration", &format!("{}s", span.as_secs())])
-            // As browsers ask.
+            // Browsers send this header.
             .args(["--header", "accept-encoding: gzip"])
             .arg("--script")
             .arg(script)
@@ -45,7 +44,7 @@ impl Load {
             .env("PATHS", &file);
         let before = cpu(up.process().id());
         let output = wrk.output().expect("wrk is installed: `tests/run bench`");
-        let spent = cpu(up.process().id()) - before;
+        let cpu_seconds = cpu(up.process().id()) - before;
         let text = String::from_utf8_lossy(&output.stdout);
         let figures = text.lines().find_map(|line| line.strip_prefix("figures "));
         let figures = figures.unwrap_or_else(|| panic!("wrk says {text} {output:?}"));
@@ -62,16 +61,16 @@ impl Load {
             lost,
             p50: Duration::from_micros(p50),
             p99: Duration::from_micros(p99),
-            cpu: spent,
+            cpu: cpu_seconds,
         }
     }
 
-    /// Answers in a second.
+    /// Responses per second.
     pub(crate) fn rate(&self) -> f64 {
         self.requests / self.took.as_secs_f64()
     }
 
-    /// Answers for each second of the coordinator's CPU.
+    /// Responses per CPU-second of the coordinator.
     pub(crate) fn per_cpu(&self) -> f64 {
         self.requests / self.cpu
     }

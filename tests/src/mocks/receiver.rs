@@ -237,7 +237,7 @@ mod tests {
     fn an_unsigned_request_is_detected() {
         let receiver = Receiver::start();
         let _ = crate::background::get(&receiver.url("ops"));
-        let asked = std::panic::catch_unwind(|| receiver.attempts("ops").len());
-        assert!(asked.is_err());
+        let result = std::panic::catch_unwind(|| receiver.attempts("ops").len());
+        assert!(result.is_err());
     }
 }

@@ -257,14 +257,14 @@ mod tests {
     fn responses_are_configurable_per_region() {
         let target = Target::start();
         target.behave_in("us-east", Behaviour::status(503));
-        let answer = crate::background::get(&target.url()).unwrap();
-        assert_eq!(answer.status, 200);
+        let response = crate::background::get(&target.url()).unwrap();
+        assert_eq!(response.status, 200);
         target.behave(Behaviour::status(500));
-        let answer = crate::background::get(&target.url()).unwrap();
-        assert_eq!((answer.status, target.hits().len()), (500, 2));
-        // Whoever names no region is of the one without a name.
+        let response = crate::background::get(&target.url()).unwrap();
+        assert_eq!((response.status, target.hits().len()), (500, 2));
+        // Requests without a region match the empty region name.
         target.behave_once_in("", Behaviour::status(503));
-        let answers = [(); 2].map(|()| crate::background::get(&target.url()).unwrap().status);
-        assert_eq!(answers, [503, 500]);
+        let statuses = [(); 2].map(|()| crate::background::get(&target.url()).unwrap().status);
+        assert_eq!(statuses, [503, 500]);
     }
 }

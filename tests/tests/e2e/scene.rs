@@ -74,15 +74,15 @@ impl Scene {
         if mail.is_some() {
             cli.ok(&["channel", "add", MAIL, "--email", ADDRESS]);
         }
-        let scene = Self {
+        let fixture = Self {
             up,
             receiver,
             mail,
             cli,
             witness: Target::start(),
         };
-        scene.watch("witness", &scene.witness.url(), &[]);
-        scene
+        fixture.watch("witness", &fixture.witness.url(), &[]);
+        fixture
     }
 
     /// Kills `up` and restarts it with the same data.

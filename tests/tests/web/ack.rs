@@ -27,9 +27,12 @@ fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
     assert_eq!(cli.rows(&["incident", "list"])[0]["status"], "open");
 
     browser.press("button");
-    let taken = slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
-    assert!(taken.text().contains("By: link in team"), "{taken:?}");
-    assert!(!taken.text().contains("/ack/"), "{taken:?}");
+    let acknowledged = slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
+    assert!(
+        acknowledged.text().contains("By: link in team"),
+        "{acknowledged:?}"
+    );
+    assert!(!acknowledged.text().contains("/ack/"), "{acknowledged:?}");
     wait::until_true("the page says so", SOON, || {
         browser.text("h1") == "Acknowledged: api"
     });

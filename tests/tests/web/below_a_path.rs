@@ -14,7 +14,7 @@ use vigilmon_tests::{docs, ports, wait};
 use crate::dashboard::{PAGE_WITHIN, SOON};
 use crate::heartbeats::{add, fill, status_is};
 
-/// A coordinator whose pages are seen through a proxy.
+/// A coordinator behind a reverse proxy.
 struct Scene {
     up: Up,
     port: u16,
@@ -29,16 +29,16 @@ impl Scene {
         Self { up, port }
     }
 
-    /// What people see at a path.
+    /// The public URL of a path.
     fn url(&self, path: &str) -> String {
         format!("http://127.0.0.1:{}/status{path}", self.port)
     }
 
-    /// Starts nginx with locations from the documentation; only the coordinator's port is another.
+    /// Starts nginx with the documented locations, replacing only the coordinator's port.
     fn proxy(&self, locations: &str) -> Nginx {
-        let (there, here) = ("http://127.0.0.1:8440", self.up.url(""));
-        assert!(locations.contains(there), "{locations}");
-        Nginx::start(self.port, &locations.replace(there, &here))
+        let (documented, actual) = ("http://127.0.0.1:8440", self.up.url(""));
+        assert!(locations.contains(documented), "{locations}");
+        Nginx::start(self.port, &locations.replace(documented, &actual))
     }
 
     fn sign_in(&self, browser: &Browser) {
@@ -57,55 +57,55 @@ impl Scene {
     }
 }
 
-/// The two ways of the documentation, with the path passed on and with it cut off, each beside what it
-/// says of pings.
+/// The two documented nginx configurations, which forward or strip the prefix. Each includes the
+/// location for pings.
 fn ways() -> [String; 2] {
     let blocks = docs::blocks("operations/reverse-proxy-and-tls.md", "nginx");
-    let [whole, cut_off, pings] = blocks.as_slice() else {
+    let [forwarded, stripped, pings] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
     };
-    [whole, cut_off].map(|way| format!("{way}{pings}"))
+    [forwarded, stripped].map(|config| format!("{config}{pings}"))
 }
 
 #[test]
 fn the_dashboard_works_with_a_forwarded_or_stripped_path_prefix() {
-    let scene = Scene::start();
-    for (way, locations) in ways().iter().enumerate() {
-        let _nginx = scene.proxy(locations);
+    let fixture = Scene::start();
+    for (index, locations) in ways().iter().enumerate() {
+        let _nginx = fixture.proxy(locations);
         let browser = Browser::start();
-        browser.open(&scene.url("?status=up"));
-        scene.waits_for_path(&browser, "/sign-in");
-        scene.sign_in(&browser);
-        a_monitor_turns(&scene, &browser);
-        a_heartbeat_is_added_edited_and_pinged(&scene, &browser, &format!("import {way}"));
+        browser.open(&fixture.url("?status=up"));
+        fixture.waits_for_path(&browser, "/sign-in");
+        fixture.sign_in(&browser);
+        a_monitor_turns(&fixture, &browser);
+        a_heartbeat_is_added_edited_and_pinged(&fixture, &browser, &format!("import {index}"));
         browser.press(".who button");
-        scene.waits_for_path(&browser, "/sign-in");
-        browser.open(&scene.url("/agents"));
-        scene.waits_for_path(&browser, "/sign-in");
+        fixture.waits_for_path(&browser, "/sign-in");
+        browser.open(&fixture.url("/agents"));
+        fixture.waits_for_path(&browser, "/sign-in");
         assert_eq!(browser.errors(), [""; 0], "{locations}");
     }
 }
 
-fn a_monitor_turns(scene: &Scene, browser: &Browser) {
+fn a_monitor_turns(fixture: &Scene, browser: &Browser) {
     let verdict_is = |what: &str| browser.text("h1") == what;
     wait::until_true("all are up", SOON, || verdict_is("All monitors are up"));
     browser.eval("window.same = true");
-    scene.up.cli().ok(&["demo", "break"]);
+    fixture.up.cli().ok(&["demo", "break"]);
     let down = || {
-        let rows = scene.up.cli().rows(&["monitor", "list"]);
+        let rows = fixture.up.cli().rows(&["monitor", "list"]);
         rows.iter().filter(|row| row["status"] == "down").count()
     };
     wait::until_a_command_says("both are down", SOON, || down() == 2);
     wait::until_true("the open page says so", PAGE_WITHIN, || {
         verdict_is("All monitors are down")
     });
-    // A message's link, and what is done there.
-    let open = scene.up.cli().rows(&["incident", "list", "--open"]);
+    // The incident links in notifications have the prefix.
+    let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
     let link = open[0]["url"].as_str().unwrap();
-    assert!(link.starts_with(&scene.url("/incidents/")), "{link}");
-    let shown = get(&scene.url("/demo/state")).unwrap().body;
-    assert!(shown.contains(&scene.url("/incidents/")), "{shown}");
-    scene.up.cli().ok(&["demo", "fix"]);
+    assert!(link.starts_with(&fixture.url("/incidents/")), "{link}");
+    let shown = get(&fixture.url("/demo/state")).unwrap().body;
+    assert!(shown.contains(&fixture.url("/incidents/")), "{shown}");
+    fixture.up.cli().ok(&["demo", "fix"]);
     wait::until_true("the open page shows the end", SOON, || {
         verdict_is("All monitors are up")
     });
@@ -113,21 +113,21 @@ fn a_monitor_turns(scene: &Scene, browser: &Browser) {
     browser.open(link);
     assert!(browser.text(".ledger").contains("opened"));
 
-    browser.open(&scene.url("/monitors/demo-api"));
+    browser.open(&fixture.url("/monitors/demo-api"));
     browser.press("form[data-run] button");
     wait::until_true("every region answers", SOON, || {
         browser.eval("document.querySelectorAll('.run .up').length") == 3
     });
 }
 
-fn a_heartbeat_is_added_edited_and_pinged(scene: &Scene, browser: &Browser, name: &str) {
-    browser.open(&scene.url("/heartbeats/new"));
+fn a_heartbeat_is_added_edited_and_pinged(fixture: &Scene, browser: &Browser, name: &str) {
+    browser.open(&fixture.url("/heartbeats/new"));
     add(browser, name, "25h");
     wait::until_true("its page is shown", SOON, || browser.text("h1") == name);
     let url = browser.text("#ping-url");
-    assert!(url.starts_with(&scene.url("/ping/")), "{url}");
+    assert!(url.starts_with(&fixture.url("/ping/")), "{url}");
     assert_eq!(get(&url).unwrap().body, "OK");
-    let root = url.replace(&scene.url(""), &scene.up.url(""));
+    let root = url.replace(&fixture.url(""), &fixture.up.url(""));
     assert_eq!(get(&root).unwrap().body, "OK", "also past the proxy");
     wait::until_true("the page shows the pings", PAGE_WITHIN, || {
         status_is(browser, "up")
@@ -144,22 +144,22 @@ fn a_heartbeat_is_added_edited_and_pinged(scene: &Scene, browser: &Browser, name
     });
 }
 
-/// What a page leads to and has loaded, as the browser understands it: addresses, and by what.
+/// A script that lists a page's resolved links and loaded resources, each with its source.
 const LINKS: &str = "[...document.querySelectorAll('[href], [src], [action], [formaction]')]\
      .map(one => [String(one.href ?? one.src ?? one.action), one.nodeName])\
      .concat(performance.getEntriesByType('resource').map(one => [one.name, 'loaded']))";
 
-/// Opens a page, fails if anything in it leaves the path, and gives the pages that it leads to.
+/// Opens a page, asserts that all its URLs stay under the prefix, and returns its links.
 #[track_caller]
-fn leads_to(scene: &Scene, browser: &Browser, page: &str) -> Vec<String> {
+fn leads_to(fixture: &Scene, browser: &Browser, page: &str) -> Vec<String> {
     browser.open(page);
     let found = browser.eval(LINKS);
     let mut pages = Vec::new();
     for link in found.as_array().unwrap() {
-        let [url, by] = [&link[0], &link[1]].map(|text| text.as_str().unwrap());
-        let is_inside = url.starts_with(&scene.url("/")) || url.starts_with("data:");
-        assert!(is_inside, "{page} leads to {url} ({by})");
-        if by == "A" {
+        let [url, source] = [&link[0], &link[1]].map(|text| text.as_str().unwrap());
+        let is_inside = url.starts_with(&fixture.url("/")) || url.starts_with("data:");
+        assert!(is_inside, "{page} leads to {url} ({source})");
+        if source == "A" {
             pages.extend(url.split('#').next().map(str::to_owned));
         }
     }
@@ -168,11 +168,11 @@ fn leads_to(scene: &Scene, browser: &Browser, page: &str) -> Vec<String> {
 
 #[test]
 fn no_link_or_request_leaves_the_path_prefix() {
-    let scene = Scene::start();
-    let _nginx = scene.proxy(&ways()[0]);
-    scene.up.cli().ok(&["demo", "break"]);
+    let fixture = Scene::start();
+    let _nginx = fixture.proxy(&ways()[0]);
+    fixture.up.cli().ok(&["demo", "break"]);
     wait::until_a_command_says("an incident is open", SOON, || {
-        let open = scene.up.cli().rows(&["incident", "list", "--open"]);
+        let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
         !open.is_empty()
     });
     let browser = Browser::start();
@@ -181,20 +181,20 @@ fn no_link_or_request_leaves_the_path_prefix() {
         ("/sign-in/none", "This link is not valid"),
         ("/demo", "Vigilmon demo"),
     ] {
-        leads_to(&scene, &browser, &scene.url(path));
+        leads_to(&fixture, &browser, &fixture.url(path));
         assert_eq!(browser.text("h1"), title);
     }
 
-    scene.sign_in(&browser);
+    fixture.sign_in(&browser);
     let titles = [
         "demo-api",
         "demo-job",
         "Edit demo-job",
         "3 agents connected",
     ];
-    crawl(&scene, &browser, "", &titles);
+    crawl(&fixture, &browser, "", &titles);
 
-    let cli = scene.up.cli();
+    let cli = fixture.up.cli();
     cli.ok(&["project", "add", "acme"]);
     cli.ok(&[
         "--project",
@@ -206,9 +206,9 @@ fn no_link_or_request_leaves_the_path_prefix() {
         "1h",
     ]);
     let titles = ["acme-job", "Edit acme-job"];
-    let outside = crawl(&scene, &browser, "/projects/acme", &titles);
+    let outside = crawl(&fixture, &browser, "/projects/acme", &titles);
     // The switcher's link to `default`, and the pages that belong to no project.
-    let expected = ["/", "/account/setup", "/api/docs", "/sign-in"].map(|path| scene.url(path));
+    let expected = ["/", "/account/setup", "/api/docs", "/sign-in"].map(|path| fixture.url(path));
     assert_eq!(outside, expected.into());
 }
 
@@ -221,8 +221,8 @@ fn without_values(url: &str) -> String {
 
 /// Visits every page that can be reached below `prefix`, and fails unless the titles are among them.
 /// Returns the links that lead elsewhere.
-fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTreeSet<String> {
-    let start = scene.url(&format!("{prefix}/"));
+fn crawl(fixture: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTreeSet<String> {
+    let start = fixture.url(&format!("{prefix}/"));
     let mut left = BTreeSet::from([start.clone(), format!("{start}monitors/none")]);
     let (mut seen, mut outside) = (BTreeMap::new(), BTreeSet::new());
     let mut visited = BTreeSet::new();
@@ -235,7 +235,7 @@ fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTr
         if page.contains(".csv") || !visited.insert(without_values(&page)) {
             continue;
         }
-        left.extend(leads_to(scene, browser, &page));
+        left.extend(leads_to(fixture, browser, &page));
         seen.insert(page, browser.text("h1"));
     }
     let in_every_project = ["New heartbeat", "Members", "Audit log", "Not found"];
@@ -248,38 +248,38 @@ fn crawl(scene: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTr
 
 #[test]
 fn cookies_redirects_and_probes_use_the_path_prefix() {
-    let scene = Scene::start();
-    let context = std::fs::read_to_string(scene.up.data().join("context.toml")).unwrap();
+    let fixture = Scene::start();
+    let context = std::fs::read_to_string(fixture.up.data().join("context.toml")).unwrap();
     let token = context
         .split('"')
         .find(|part| part.starts_with("vtk_"))
         .unwrap();
     for locations in ways() {
-        let _nginx = scene.proxy(&locations);
+        let _nginx = fixture.proxy(&locations);
         let location = |path: &str| {
-            let answer = get(&scene.url(path)).unwrap();
-            let to = answer
+            let response = get(&fixture.url(path)).unwrap();
+            let to = response
                 .headers
                 .get("location")
                 .map(|to| to.to_str().unwrap().to_owned());
-            (answer.status, to.unwrap_or_default())
+            (response.status, to.unwrap_or_default())
         };
         assert_eq!(location("/"), (303, "/status/sign-in".to_owned()));
         let back = "/status/sign-in?to=%2Fagents%3Fa%3Db".to_owned();
         assert_eq!(location("/agents?a=b"), (303, back));
         for path in ["/health/live", "/health/ready"] {
-            assert_eq!(get(&scene.url(path)).unwrap().status, 200);
-            assert_eq!(get(&scene.up.url(path)).unwrap().status, 200);
+            assert_eq!(get(&fixture.url(path)).unwrap().status, 200);
+            assert_eq!(get(&fixture.up.url(path)).unwrap().status, 200);
         }
 
         let sign_in = |to: &str| {
-            let origin = format!("http://127.0.0.1:{}", scene.port);
+            let origin = format!("http://127.0.0.1:{}", fixture.port);
             let kind = "application/x-www-form-urlencoded";
             let headers = [(ORIGIN, origin.as_str()), (CONTENT_TYPE, kind)];
             let headers = headers.map(|(name, value)| (name, value.parse().unwrap()));
             let form = format!("token={token}&to={to}");
             let headers = HeaderMap::from_iter(headers);
-            let done = post(&scene.url("/sign-in"), &headers, form.as_bytes()).unwrap();
+            let done = post(&fixture.url("/sign-in"), &headers, form.as_bytes()).unwrap();
             assert_eq!(done.status, 303, "{done:?}");
             done.headers
         };
@@ -288,9 +288,9 @@ fn cookies_redirects_and_probes_use_the_path_prefix() {
         let cookie = signed_in["set-cookie"].to_str().unwrap();
         assert!(cookie.contains("; Path=/status/; "), "{cookie}");
         let pair = cookie.split(';').next().unwrap();
-        let page = ask(Method::GET, &scene.url("/agents"), &[("cookie", pair)]).unwrap();
+        let page = ask(Method::GET, &fixture.url("/agents"), &[("cookie", pair)]).unwrap();
         assert_eq!(page.status, 200);
-        let in_project = scene.url("/projects/default/monitors");
+        let in_project = fixture.url("/projects/default/monitors");
         let moved = ask(Method::GET, &in_project, &[("cookie", pair)]).unwrap();
         assert_eq!(moved.headers["location"], "/status/projects/default/");
         for foreign in [
@@ -301,7 +301,7 @@ fn cookies_redirects_and_probes_use_the_path_prefix() {
             assert_eq!(sign_in(foreign)["location"], "/status/", "{foreign}");
         }
     }
-    // Some proxies leave this to us.
-    let slash = get(&scene.up.url("/status?a=b")).unwrap();
+    // Some proxies do not add the trailing slash themselves.
+    let slash = get(&fixture.up.url("/status?a=b")).unwrap();
     assert_eq!(slash.headers["location"], "/status/?a=b");
 }

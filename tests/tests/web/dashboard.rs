@@ -9,9 +9,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-/// What is waited for must be there by then.
+/// The default timeout for waiting on a condition.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
-/// An open page shows a change by then, without a reload.
+/// The time within which an open page must show a change without a reload.
 pub(crate) const PAGE_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) fn sign_in(up: &Up, browser: &Browser, more: &[&str]) -> String {
@@ -111,8 +111,8 @@ fn a_failure_in_only_one_region_is_shown() {
     wait::until_true("both monitors are up", SOON, || {
         verdict_is(&browser, "All monitors are up")
     });
-    let said = up.cli().ok(&["demo", "break", "--region", "us-east"]);
-    assert_eq!(said.trim(), "the site is broken for us-east");
+    let output = up.cli().ok(&["demo", "break", "--region", "us-east"]);
+    assert_eq!(output.trim(), "the site is broken for us-east");
     wait::until_true("the page says so", SOON, || {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
@@ -122,8 +122,8 @@ fn a_failure_in_only_one_region_is_shown() {
             .contains("1 of 3 regions: US-East")
     );
     assert_eq!(browser.text(".monitors .pill"), "failing");
-    let said = up.cli().ok(&["demo", "fix"]);
-    assert_eq!(said.trim(), "the site is healthy");
+    let output = up.cli().ok(&["demo", "fix"]);
+    assert_eq!(output.trim(), "the site is healthy");
     wait::until_true("the page says so", SOON, || {
         verdict_is(&browser, "All monitors are up")
     });
@@ -176,7 +176,7 @@ fn every_page_fits_a_phone_in_light_and_dark() {
     ];
     for path in pages {
         browser.open(&up.url(path));
-        // What is folded away is not looked at.
+        // The checks skip collapsed content, so expand it.
         browser.eval("document.querySelectorAll('form details').forEach(one => one.open = true)");
         fits(&browser, path);
     }
@@ -186,13 +186,13 @@ fn every_page_fits_a_phone_in_light_and_dark() {
 pub(crate) fn fits(browser: &Browser, path: &str) {
     for (width, dark) in [(390, false), (390, true), (1280, false)] {
         browser.show_as(width, dark);
-        let beyond = browser.eval("document.documentElement.scrollWidth - innerWidth");
+        let overflow = browser.eval("document.documentElement.scrollWidth - innerWidth");
         assert!(
-            beyond.as_f64().unwrap() <= 0.0,
-            "{path} at {width}: {beyond}"
+            overflow.as_f64().unwrap() <= 0.0,
+            "{path} at {width}: {overflow}"
         );
-        let dark_is = browser.eval("matchMedia('(prefers-color-scheme: dark)').matches");
-        assert_eq!(dark_is, dark);
+        let is_dark = browser.eval("matchMedia('(prefers-color-scheme: dark)').matches");
+        assert_eq!(is_dark, dark);
         let findings = browser.accessibility_findings();
         assert_eq!(findings, [""; 0], "{path} at {width}, dark: {dark}");
     }
@@ -224,7 +224,7 @@ fn a_sign_in_link_works_once_and_a_notification_link_redirects_through_sign_in()
     assert_eq!(get(&up.url("/")).unwrap().status, 303);
     let forged = ask(Method::GET, &up.url("/"), &[("host", "evil.example")]);
     assert_eq!(forged.unwrap().status, 421);
-    // Whoever has the cookie, but not our page, changes nothing.
+    // A cross-site request is rejected (CSRF).
     let foreign = ask(
         Method::POST,
         &up.url("/sign-out"),

@@ -15,8 +15,8 @@ use crate::heartbeats::fill;
 const HOOK: &str = "hook";
 
 #[track_caller]
-pub(crate) fn heading_is(browser: &Browser, what: &str) {
-    wait::until_true(what, SOON, || browser.text("h1") == what);
+pub(crate) fn heading_is(browser: &Browser, expected: &str) {
+    wait::until_true(expected, SOON, || browser.text("h1") == expected);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     });
     let name = browser.eval("document.getElementById('name').value");
     assert_eq!(name, "typed before");
-    // As a developer's screen shows it; in production there is no white space.
+    // As Flask prints it in debug mode. Production output has no whitespace.
     let keyword = "\"status\": \"ok\"";
     let url = application.url("/health");
     let typed = [
@@ -123,14 +123,14 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
 
     databases.redis.stop();
     let told = |kind: &str| {
-        receiver.wait_for(HOOK, kind, SOON, |one| {
-            one.kind() == kind && one.monitor() == "app"
+        receiver.wait_for(HOOK, kind, SOON, |delivery| {
+            delivery.kind() == kind && delivery.monitor() == "app"
         })
     };
     let opened = told("incident.opened");
     assert!(opened.body.to_string().contains("503"), "{}", opened.body);
-    let shows = |what: &str| {
-        wait::until_true(what, PAGE_WITHIN, || reader.text("h1") == what);
+    let shows = |expected: &str| {
+        wait::until_true(expected, PAGE_WITHIN, || reader.text("h1") == expected);
     };
     shows("Major outage");
     databases.redis.start_again();
@@ -145,9 +145,9 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
 fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     let mut databases = Databases::start();
     let application = Application::litestar(&databases);
-    let relay = MailServer::start();
+    let smtp = MailServer::start();
     let options = Options::new()
-        .env("VIGILMON_SMTP_URL", &relay.url())
+        .env("VIGILMON_SMTP_URL", &smtp.url())
         .env("VIGILMON_SMTP_FROM", "Vigilmon <vigilmon@example.com>");
     let up = Up::start(&options);
     let browser = Browser::start();
@@ -174,11 +174,11 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     wait::until_true("the test is there", SOON, || {
         browser.text(".deliveries").contains("sent")
     });
-    assert_eq!(relay.messages().len(), 1);
+    assert_eq!(smtp.messages().len(), 1);
 
     let arrives = |subject: &str| {
         wait::until_true(subject, SOON, || {
-            let mut subjects = relay.subjects_to("ops@example.com").into_iter();
+            let mut subjects = smtp.subjects_to("ops@example.com").into_iter();
             subjects.any(|one| one.starts_with(subject))
         });
     };

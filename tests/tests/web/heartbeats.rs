@@ -29,13 +29,13 @@ fn hours_until_expected(browser: &Browser) -> Option<f64> {
     Some(browser.eval(ahead).as_f64()? / 3_600_000.0)
 }
 
-/// Whether it is expected in about so many hours.
+/// Whether the next ping is expected in about `hours` hours.
 fn is_expected_in(browser: &Browser, hours: f64) -> bool {
     hours_until_expected(browser).is_some_and(|ahead| (ahead - hours).abs() < 0.1)
 }
 
-pub(crate) fn status_is(browser: &Browser, what: &str) -> bool {
-    browser.text(".lead .pill") == what
+pub(crate) fn status_is(browser: &Browser, expected: &str) -> bool {
+    browser.text(".lead .pill") == expected
 }
 
 #[test]
@@ -58,11 +58,8 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(browser.text("#name-wrong").contains("not a valid name"));
     let kept = browser.eval("document.getElementById('every').value");
     assert_eq!(kept, "often");
-    let refused = browser.errors();
-    assert!(
-        refused.iter().all(|line| line.contains("422")),
-        "{refused:?}"
-    );
+    let errors = browser.errors();
+    assert!(errors.iter().all(|line| line.contains("422")), "{errors:?}");
 
     add(&browser, "import", "6s");
     wait::until_true("its page is shown", SOON, || browser.text("h1") == "import");
@@ -72,7 +69,7 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(browser.text(".panels").contains(&url));
     browser.eval("window.same = true");
     browser.press(".copied .copy");
-    // A browser that lets no page write to its clipboard selects the text.
+    // Without clipboard access, the button selects the text instead.
     wait::until_true("the URL is copied, or selected", SOON, || {
         browser.text(".copied .copy") == "Copied" || browser.eval("String(getSelection())") == url
     });
@@ -195,7 +192,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     });
     assert_eq!(watcher.eval("window.same"), true, "it was not loaded anew");
 
-    // At fixed times, in a zone; only the fields of that are there.
+    // Switch to a cron schedule, which hides the interval field.
     browser.press(".deeds a.button");
     wait::until_true("the form is there", SOON, || {
         browser.eval("document.getElementById('edit') !== null") == true
@@ -204,7 +201,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     let shown = "['every', 'cron'].map(id => document.getElementById(id).checkVisibility())";
     assert_eq!(browser.eval(shown), serde_json::json!([false, true]));
     fill(&browser, &[("cron", "0 3 * * *"), ("tz", "Asia/Kathmandu")]);
-    // Meanwhile somebody else saves it.
+    // A concurrent edit causes a conflict.
     up.cli()
         .ok(&["heartbeat", "edit", "nightly import", "--every", "3h"]);
     browser.press("#edit button.main");
@@ -230,12 +227,12 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
             .contains("every day at 03:00, Asia/Kathmandu")
     });
     assert_eq!(watcher.errors(), [""; 0]);
-    let refused = browser.errors();
-    let is_refusal = |line: &String| line.contains("422") || line.contains("409");
-    assert!(refused.iter().all(is_refusal), "{refused:?}");
+    let errors = browser.errors();
+    let is_rejection = |line: &String| line.contains("422") || line.contains("409");
+    assert!(errors.iter().all(is_rejection), "{errors:?}");
 }
 
-/// Sends what the page asks only once somebody signs out, and notes if it is answered.
+/// Delays the page's requests until the sign-out form is submitted, and records any response.
 const HOLD: &str = "window.fetch = ((send) => async (...question) => {
       window.isAsking = true;
       await new Promise((go) => addEventListener('submit', go));
@@ -244,7 +241,7 @@ const HOLD: &str = "window.fetch = ((send) => async (...question) => {
       return answer;
     })(window.fetch)";
 
-/// A question that came when the session had ended was refused, and the browser reported an error.
+/// A request after sign-out would be rejected, and the browser would log an error.
 #[test]
 fn a_page_sends_no_more_requests_after_sign_out() {
     let up = Up::start(&Options::new());

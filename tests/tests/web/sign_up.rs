@@ -75,32 +75,39 @@ fn a_new_user_signs_up_is_alerted_reaches_the_limit_and_invites_a_colleague() {
     let mail = MailServer::start();
     let up = Up::start(&Options::new().smtp(&mail).args(&["--sign-up"]));
     let site = Target::start_at(TARGET);
-    let scene = Scene { up, mail, site };
+    let fixture = Scene { up, mail, site };
 
-    let owner = scene.sign_up(OWNER, "shop");
-    a_monitor_and_a_channel_are_added(&scene, &owner);
-    a_heartbeat_fails_and_recovers(&scene, &owner);
-    let incident = an_outage_is_reported_and_acknowledged(&scene, &owner);
-    a_status_page_is_published(&scene, &owner);
-    let colleague = scene.sign_up(COLLEAGUE, "blog");
-    for url in [scene.url("/"), scene.url("/monitors/app"), incident.clone()] {
+    let owner = fixture.sign_up(OWNER, "shop");
+    a_monitor_and_a_channel_are_added(&fixture, &owner);
+    a_heartbeat_fails_and_recovers(&fixture, &owner);
+    let incident = an_outage_is_reported_and_acknowledged(&fixture, &owner);
+    a_status_page_is_published(&fixture, &owner);
+    let colleague = fixture.sign_up(COLLEAGUE, "blog");
+    for url in [
+        fixture.url("/"),
+        fixture.url("/monitors/app"),
+        incident.clone(),
+    ] {
         colleague.open(&url);
         assert_eq!(colleague.text("h1"), "Permission denied");
     }
-    the_colleague_is_invited_and_joins(&scene, &owner, &colleague);
+    the_colleague_is_invited_and_joins(&fixture, &owner, &colleague);
     colleague.open(&incident);
     wait_for_text(&colleague, "h1", "app-report");
-    a_token_stays_visible_during_live_updates(&scene, &owner);
+    a_token_stays_visible_during_live_updates(&fixture, &owner);
     assert_eq!(owner.errors(), [""; 0]);
-    the_sixth_monitor_is_rejected(&scene, &owner);
+    the_sixth_monitor_is_rejected(&fixture, &owner);
 }
 
-fn a_monitor_and_a_channel_are_added(scene: &Scene, browser: &Browser) {
+fn a_monitor_and_a_channel_are_added(fixture: &Scene, browser: &Browser) {
     browser.press(".empty .button");
     heading_is(browser, "New monitor");
     let default_interval = browser.eval("document.getElementById('every').placeholder");
     assert_eq!(default_interval, "1m");
-    fill(browser, &[("name", "app"), ("http-url", &scene.site.url())]);
+    fill(
+        browser,
+        &[("name", "app"), ("http-url", &fixture.site.url())],
+    );
     browser.press("button[name=do]");
     wait::until_true("every shared region responds", SOON, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
@@ -109,7 +116,7 @@ fn a_monitor_and_a_channel_are_added(scene: &Scene, browser: &Browser) {
     heading_is(browser, "app");
     wait::until_true("the monitor is up", SOON, || status_is(browser, "up"));
 
-    browser.open(&scene.url("/new/channel/email"));
+    browser.open(&fixture.url("/new/channel/email"));
     fill(browser, &[("name", "me"), ("email-to", OWNER)]);
     browser.press("#form button.main");
     heading_is(browser, "me");
@@ -117,32 +124,35 @@ fn a_monitor_and_a_channel_are_added(scene: &Scene, browser: &Browser) {
     wait_for_text(browser, ".deliveries", "sent");
 }
 
-fn a_heartbeat_fails_and_recovers(scene: &Scene, browser: &Browser) {
-    browser.open(&scene.url("/heartbeats/new"));
+fn a_heartbeat_fails_and_recovers(fixture: &Scene, browser: &Browser) {
+    browser.open(&fixture.url("/heartbeats/new"));
     add(browser, "sync_inventory", "5m");
     heading_is(browser, "sync_inventory");
     let ping_url = browser.text("#ping-url");
-    assert!(ping_url.starts_with(&scene.up.url("/ping/")), "{ping_url}");
+    assert!(
+        ping_url.starts_with(&fixture.up.url("/ping/")),
+        "{ping_url}"
+    );
     for (suffix, subject, status) in [("/fail", "FAILED", "down"), ("", "UP", "up")] {
         assert_eq!(get(&format!("{ping_url}{suffix}")).unwrap().status, 200);
-        scene.alert(subject, "sync_inventory");
+        fixture.alert(subject, "sync_inventory");
         wait::until_true("the open page updates", SOON, || status_is(browser, status));
     }
 }
 
 /// Returns the link to the incident.
-fn an_outage_is_reported_and_acknowledged(scene: &Scene, browser: &Browser) -> String {
+fn an_outage_is_reported_and_acknowledged(fixture: &Scene, browser: &Browser) -> String {
     // A new monitor is checked immediately, so the test does not wait for the minimum interval.
-    scene.site.behave(Behaviour::status(503));
-    scene.submit_monitor(browser, "app-report");
-    let alert = scene.alert("DOWN", "app-report");
+    fixture.site.behave(Behaviour::status(503));
+    fixture.submit_monitor(browser, "app-report");
+    let alert = fixture.alert("DOWN", "app-report");
     let link = |prefix: String| {
         let mut words = alert.split_whitespace();
         let link = words.find(|word| word.starts_with(&prefix));
         link.unwrap_or_else(|| panic!("no link to {prefix}: {alert}"))
     };
-    let incident = link(scene.url("/incidents/"));
-    browser.open(link(scene.up.url("/ack/")));
+    let incident = link(fixture.url("/incidents/"));
+    browser.open(link(fixture.up.url("/ack/")));
     browser.press("button");
     heading_is(browser, "Acknowledged: app-report");
     browser.press(".ways a");
@@ -151,18 +161,18 @@ fn an_outage_is_reported_and_acknowledged(scene: &Scene, browser: &Browser) -> S
     incident.to_owned()
 }
 
-fn a_status_page_is_published(scene: &Scene, browser: &Browser) {
-    browser.open(&scene.url("/new/status-page"));
+fn a_status_page_is_published(fixture: &Scene, browser: &Browser) {
+    browser.open(&fixture.url("/new/status-page"));
     fill(browser, &[("title", "Shop status"), ("name", "shop")]);
     browser.press("#form button.main");
     heading_is(browser, "Shop status");
     let url = browser.text("#page-url");
-    assert_eq!(url, scene.up.url("/status/shop"));
+    assert_eq!(url, fixture.up.url("/status/shop"));
     let page = get(&url).unwrap().body;
     assert!(page.contains("sync_inventory"), "{page}");
 }
 
-fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague: &Browser) {
+fn the_colleague_is_invited_and_joins(fixture: &Scene, owner: &Browser, colleague: &Browser) {
     owner.press("nav a[href*='/settings/']");
     heading_is(owner, "Members");
     fill(owner, &[("email", COLLEAGUE), ("role", "editor")]);
@@ -170,10 +180,10 @@ fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague:
     wait_for_text(owner, ".records", "invited");
     assert!(!owner.text("main").contains("/account/join/"));
     assert_eq!(owner.accessibility_findings(), [""; 0]);
-    colleague.open(&scene.url("/"));
+    colleague.open(&fixture.url("/"));
     assert_eq!(colleague.text("h1"), "Permission denied");
 
-    colleague.open(&scene.mail.link_to(COLLEAGUE, 1));
+    colleague.open(&fixture.mail.link_to(COLLEAGUE, 1));
     colleague.press("button.main");
     path_is(colleague, "/projects/shop/");
     wait_for_text(colleague, ".monitors", "app-report");
@@ -183,12 +193,12 @@ fn the_colleague_is_invited_and_joins(scene: &Scene, owner: &Browser, colleague:
     wait_for_text(colleague, ".empty", "First steps");
 }
 
-fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {
-    browser.open(&scene.url("/settings/tokens"));
+fn a_token_stays_visible_during_live_updates(fixture: &Scene, browser: &Browser) {
+    browser.open(&fixture.url("/settings/tokens"));
     browser.press("#create button");
     wait_for_text(browser, "#made-secret", "vtk_");
     assert_eq!(browser.accessibility_findings(), [""; 0]);
-    let cli = scene.up.cli();
+    let cli = fixture.up.cli();
     cli.ok(&[
         "--project",
         "shop",
@@ -204,14 +214,14 @@ fn a_token_stays_visible_during_live_updates(scene: &Scene, browser: &Browser) {
     assert!(browser.text("#made-secret").starts_with("vtk_"));
 }
 
-fn the_sixth_monitor_is_rejected(scene: &Scene, browser: &Browser) {
+fn the_sixth_monitor_is_rejected(fixture: &Scene, browser: &Browser) {
     for name in ["fourth", "fifth"] {
-        scene.submit_monitor(browser, name);
+        fixture.submit_monitor(browser, name);
         heading_is(browser, name);
     }
-    scene.submit_monitor(browser, "sixth");
+    fixture.submit_monitor(browser, "sixth");
     wait_for_text(browser, ".problem", "limit of 5 monitors");
-    browser.open(&scene.url("/settings/plan"));
+    browser.open(&fixture.url("/settings/plan"));
     wait_for_text(browser, ".usage li", "5 of 5");
     assert_eq!(browser.accessibility_findings(), [""; 0]);
 }

@@ -24,7 +24,7 @@ fn apply(up: &Up, language: &str) {
 }
 
 fn is_down(up: &Up) -> bool {
-    // Not any open incident: a regional one is up for the public.
+    // An open incident is not enough: the status page shows a regional one as up.
     let rows = up.cli().rows(&["monitor", "list"]);
     rows.iter().any(|row| row["status"] == "down")
 }
@@ -95,14 +95,14 @@ fn a_page_is_accessible_in_every_language() {
     let browser = Browser::start();
     for language in ["en", "de", "fr", "es", "zh"] {
         apply(&up, language);
-        // Browsers keep a page for two seconds.
+        // Browsers cache the page for two seconds, so vary the URL.
         browser.open(&up.url(&format!("/status/acme?{language}")));
         assert_eq!(browser.eval("document.documentElement.lang"), language);
         browser.eval("document.querySelectorAll('details').forEach(one => one.open = true)");
         for (width, dark) in [(390, false), (390, true), (1280, false)] {
             browser.show_as(width, dark);
-            let beyond = browser.eval("document.documentElement.scrollWidth - innerWidth");
-            assert!(beyond.as_f64().unwrap() <= 0.0, "{language} at {width}");
+            let overflow = browser.eval("document.documentElement.scrollWidth - innerWidth");
+            assert!(overflow.as_f64().unwrap() <= 0.0, "{language} at {width}");
             let findings = browser.accessibility_findings();
             assert_eq!(findings, [""; 0], "{language} at {width}, dark: {dark}");
         }

@@ -10,7 +10,7 @@ use vigilmon_tests::wait;
 use crate::dashboard::{PAGE_WITHIN, SOON, fits, sign_in};
 use crate::heartbeats::fill;
 
-/// Fills in a field as by typing: scripts of the page hear of it.
+/// Fills in a field and fires its `input` event, as typing does.
 fn write(browser: &Browser, field: &str, text: &str) {
     fill(browser, &[(field, text)]);
     browser.eval(&format!(
@@ -27,7 +27,7 @@ fn value(browser: &Browser, field: &str) -> String {
 const PIXEL: &str =
     "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNoAAAAggCBd81ytgAAAABJRU5ErkJggg==";
 
-/// Chooses a PNG of so many bytes as the logo.
+/// Selects a PNG of this size as the logo.
 fn choose_logo(browser: &Browser, bytes: usize) {
     let script = format!(
         "(() => {{
@@ -43,12 +43,12 @@ fn choose_logo(browser: &Browser, bytes: usize) {
     browser.eval(&script);
 }
 
-/// Opens what is folded away.
+/// Expands all `<details>` elements.
 fn unfold(browser: &Browser) {
     browser.eval("document.querySelectorAll('main details').forEach(one => one.open = true)");
 }
 
-/// Makes a page that shows everything, and waits until it is there.
+/// Creates a status page with all monitors, and waits for its management page.
 fn make(up: &Up, browser: &Browser, title: &str) {
     browser.open(&up.url("/new/status-page"));
     write(browser, "title", title);
@@ -56,8 +56,8 @@ fn make(up: &Up, browser: &Browser, title: &str) {
     heading_is(browser, title);
 }
 
-fn heading_is(browser: &Browser, what: &str) {
-    wait::until_true(what, SOON, || browser.text("h1") == what);
+fn heading_is(browser: &Browser, expected: &str) {
+    wait::until_true(expected, SOON, || browser.text("h1") == expected);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     write(&browser, "title", "Acme");
     assert_eq!(value(&browser, "name"), "acme");
 
-    // What is taken off the list is offered again.
+    // A monitor that is removed from the list is suggested again.
     write(&browser, "monitors", "Core/demo-api=Public API\ndemo-job");
     assert_eq!(browser.text(".offered ul").trim(), "demo-shop");
     browser.press(".offered li:not([hidden]) button");
@@ -99,7 +99,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     assert_eq!(opens, json!(up.url("/status/acme")));
     assert!(browser.text(".published").contains("Public API"));
     browser.press(".copied .copy");
-    // A browser that lets no page write to its clipboard selects the text.
+    // Without clipboard access, the button selects the text instead.
     wait::until_true("the URL is copied, or selected", SOON, || {
         browser.text(".copied .copy") == "Copied"
             || browser.eval("String(getSelection())") == up.url("/status/acme")
@@ -151,14 +151,14 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     wait::until_true("what is wrong is said", SOON, || {
         browser.text(".problem").contains("Not saved")
     });
-    for (field, why) in [
+    for (field, expected) in [
         ("name", "such as my-acme"),
         ("monitors", "monitor or heartbeat `nothing` does not exist"),
         ("accent", "too little contrast"),
         ("host", "cannot be used as a custom domain"),
     ] {
-        let wrong = browser.text(&format!("#{field}-wrong"));
-        assert!(wrong.contains(why), "{field}: {wrong}");
+        let error = browser.text(&format!("#{field}-wrong"));
+        assert!(error.contains(expected), "{field}: {error}");
     }
     assert_eq!(value(&browser, "monitors"), "demo-api\nnothing");
     assert!(browser.eval(logo).as_u64() > Some(133_000));
@@ -175,11 +175,11 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     heading_is(&browser, "Acme");
     let url = browser.text("#page-url");
     assert!(url.starts_with("http://status.example.com:"), "{url}");
-    let refused = browser.errors();
-    assert_eq!(refused.len(), 1, "{refused:?}");
-    assert!(refused[0].contains("422"), "{refused:?}");
+    let errors = browser.errors();
+    assert_eq!(errors.len(), 1, "{errors:?}");
+    assert!(errors[0].contains("422"), "{errors:?}");
 
-    // The stored logo comes back with the form.
+    // The edit form contains the stored logo.
     browser.press(".deeds a[href$='/edit']");
     heading_is(&browser, "Edit acme");
     assert!(browser.eval(logo).as_u64() > Some(133_000));
@@ -208,12 +208,12 @@ fn a_conflicting_edit_shows_what_saving_would_change() {
             .text(".too-late")
             .contains("someone else changed these settings")
     });
-    let over = browser.text(".over");
+    let changes = browser.text(".over");
     for part in [
         "Acme Cloud → Acme",
         "demo-api, demo-shop, demo-job → demo-api=API",
     ] {
-        assert!(over.replace('\n', " ").contains(part), "{over}");
+        assert!(changes.replace('\n', " ").contains(part), "{changes}");
     }
     assert_eq!(value(&browser, "monitors"), "demo-api=API");
     browser.press("#form button.main");
@@ -304,13 +304,13 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     wait::until_true("the navigation counts it", SOON, || {
         browser.text("#wrong") == "1"
     });
-    let own = browser.eval("location.pathname");
-    let own = own.as_str().unwrap();
-    // On the page of the heartbeats the number stands on another ground.
-    let edit = format!("{own}/edit");
+    let page_path = browser.eval("location.pathname");
+    let page_path = page_path.as_str().unwrap();
+    // On the heartbeats page, the navigation badge has a different background.
+    let edit = format!("{page_path}/edit");
     for path in [
         "/publish/pages",
-        own,
+        page_path,
         &edit,
         "/new/status-page",
         "/heartbeats",

@@ -99,9 +99,9 @@ mod tests {
 
     #[test]
     fn a_syntax_error_is_reported_in_one_line() {
-        let refused = Pattern::parse("ok(").unwrap_err().to_string();
+        let error = Pattern::parse("ok(").unwrap_err().to_string();
         assert_eq!(
-            refused,
+            error,
             "`ok(` is not a valid regular expression: unclosed group"
         );
     }

@@ -260,7 +260,7 @@ mod tests {
 
     use super::*;
 
-    /// `Störung: 支付\r\n` in UTF-16, as Windows saves it.
+    /// Encodes `text` as UTF-16, in the byte order that `bytes` produces.
     fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(bytes).collect()
     }
@@ -280,11 +280,11 @@ mod tests {
 
     #[test]
     fn a_legacy_encoding_is_reported_with_its_position() {
-        let refused = decode(b"a: 1\nname: \xc3\xb6 St\xf6rung\n").unwrap_err();
-        assert_eq!(refused.place(), (2, 11));
-        let said = refused.to_string();
-        assert!(said.contains("Windows-1252"), "{said}");
-        assert!(said.contains("save it as UTF-8"), "{said}");
+        let error = decode(b"a: 1\nname: \xc3\xb6 St\xf6rung\n").unwrap_err();
+        assert_eq!(error.place(), (2, 11));
+        let message = error.to_string();
+        assert!(message.contains("Windows-1252"), "{message}");
+        assert!(message.contains("save it as UTF-8"), "{message}");
     }
 
     #[test]

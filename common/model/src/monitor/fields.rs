@@ -85,11 +85,11 @@ mod tests {
     fn an_edit_lists_changed_fields_without_secrets() {
         let of = |spec: &MonitorSpec| fields(spec, &|id| id.to_string());
         let changes = difference(&of(&spec("hunter3", 30)), &of(&spec("hunter4", 60)));
-        let said = format!("{changes:?}");
+        let debug = format!("{changes:?}");
         let names: Vec<_> = changes.iter().map(|c| c.field).collect();
         assert_eq!(names, ["every", "http.bearer"]);
-        assert!(said.contains("30s") && said.contains("1m"), "{said}");
-        assert!(!said.contains("hunter"), "{said}");
+        assert!(debug.contains("30s") && debug.contains("1m"), "{debug}");
+        assert!(!debug.contains("hunter"), "{debug}");
     }
 
     #[test]

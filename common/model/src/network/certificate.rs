@@ -330,7 +330,7 @@ mod tests {
     #[test]
     fn the_remaining_validity_is_formatted() {
         let end = certificate(90).not_after;
-        for (left, said) in [
+        for (left, expected) in [
             (DAY * 755_692, "until 2027-04-15, 2069 years left"),
             (DAY * 1000, "until 2027-04-15, 2 years left"),
             (DAY * 999, "until 2027-04-15, 999 days left"),
@@ -339,7 +339,7 @@ mod tests {
             (DAY / 2, "until 2027-04-15, less than a day left"),
             (Duration::ZERO, "expired on 2027-04-15"),
         ] {
-            assert_eq!(valid_until(end, end - left), said);
+            assert_eq!(valid_until(end, end - left), expected);
         }
     }
 

@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_public_url_may_have_a_path() {
-        for (given, taken) in [
+        for (input, expected) in [
             ("https://example.org", "https://example.org/"),
             ("https://example.org/", "https://example.org/"),
             ("https://example.org//", "https://example.org/"),
@@ -238,17 +238,17 @@ mod tests {
             ("https://h/p", "https://h/p/"),
             ("https://h/alerts", "https://h/alerts/"),
         ] {
-            assert_eq!(read(given).as_deref(), Ok(taken));
+            assert_eq!(read(input).as_deref(), Ok(expected));
         }
     }
 
     #[test]
     fn non_http_urls_are_rejected() {
-        for given in ["example.org/status", "ftp://example.org", "https://"] {
-            let error = read(given).unwrap_err();
+        for input in ["example.org/status", "ftp://example.org", "https://"] {
+            let error = read(input).unwrap_err();
             assert!(
                 error.contains("not a valid HTTP or HTTPS URL"),
-                "{given}: {error}"
+                "{input}: {error}"
             );
         }
     }
@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn urls_that_break_links_are_accepted_with_a_warning() {
         let long = format!("https://h/{}", "a".repeat(PATH_MAX));
-        for (given, why) in [
+        for (input, why) in [
             ("https://user@h/", "contains a username"),
             ("https://h/status/?a=b", "contains a query"),
             ("https://h/#status", "contains a query or fragment"),
@@ -270,9 +270,9 @@ mod tests {
             ("https://h/ping/x", "starts with /ping"),
             (&long, "longer than"),
         ] {
-            let url = Url::parse(&read(given).unwrap()).unwrap();
+            let url = Url::parse(&read(input).unwrap()).unwrap();
             let doubts = doubts(&url).to_string();
-            assert!(doubts.contains(why), "{given}: {doubts}");
+            assert!(doubts.contains(why), "{input}: {doubts}");
         }
         assert!(doubts(&Url::parse("https://h/a/../status/").unwrap()).is_empty());
     }
@@ -288,7 +288,7 @@ mod tests {
     #[test]
     fn requests_are_found_with_the_base_and_without_it() {
         let base = BasePath::parse("/status/").unwrap();
-        for (asked, meant) in [
+        for (requested, expected) in [
             ("/status/", "/"),
             ("/status/heartbeats/new", "/heartbeats/new"),
             ("/status/projects/acme/agents", "/projects/acme/agents"),
@@ -301,7 +301,7 @@ mod tests {
             ("//heartbeats", "/heartbeats"),
             // Redirected, so that relative links work.
             ("/status", "/status"),
-            // Nothing of the coordinator's below the base.
+            // The path after the base is not a coordinator route.
             ("/status/status/acme", "/status/acme"),
             ("/status/nothing", "/status/nothing"),
             ("/status/pinging", "/status/pinging"),
@@ -310,7 +310,7 @@ mod tests {
             ("*", "*"),
             ("", ""),
         ] {
-            assert_eq!(base.inside(asked), meant, "{asked}");
+            assert_eq!(base.inside(requested), expected, "{requested}");
         }
         assert_eq!(base.link("/agents"), "/status/agents");
     }
@@ -318,13 +318,13 @@ mod tests {
     #[test]
     fn a_base_path_named_like_a_newer_page_does_not_shadow_it() {
         let base = BasePath::parse("/alerts").unwrap();
-        for (asked, meant) in [
+        for (requested, expected) in [
             ("/alerts/alerts/channels", "/alerts/channels"),
             ("/alerts/channels", "/alerts/channels"),
             ("/alerts/new/monitor/http", "/new/monitor/http"),
             ("/alerts/agents", "/agents"),
         ] {
-            assert_eq!(base.inside(asked), meant, "{asked}");
+            assert_eq!(base.inside(requested), expected, "{requested}");
         }
     }
 

@@ -185,8 +185,8 @@ mod tests {
             "99999999999d",
             "4000d",
         ] {
-            let refused = parse(bad).unwrap_err().to_string();
-            assert!(refused.contains("1h30m"), "{bad}: {refused}");
+            let error = parse(bad).unwrap_err().to_string();
+            assert!(error.contains("1h30m"), "{bad}: {error}");
         }
     }
 

@@ -35,8 +35,8 @@ proptest! {
         let in_force: Vec<_> = world.in_force.values().collect();
         prop_assert_eq!(in_force, world.fleet.values().collect::<Vec<_>>());
         prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
-        // Acked and then lost by a restore: sent again, since it is not older than five minutes,
-        // unless its monitor is gone.
+        // An acked result that a restore lost is less than five minutes old, so it is resent unless
+        // its monitor was removed.
         let lost = world.acked.difference(&world.durable).count();
         prop_assert!(lost == 0 || lost <= world.refused, "{lost} acked results are lost");
         let settled = world.durable.len() + world.refused;
@@ -56,7 +56,7 @@ proptest! {
         }
         world.quiet();
         prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
-        // What was acked may go before its five minutes are over when there is no room.
+        // A full buffer may evict acked results before their five minutes are over.
         let stored = world.durable.union(&world.acked).count();
         let settled = (stored + world.refused) as u64 + world.agent.dropped();
         prop_assert!(settled >= world.made);

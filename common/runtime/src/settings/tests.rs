@@ -45,8 +45,8 @@ fn all_errors_are_reported_together_with_line_numbers() {
     for region in settings.each("region") {
         settings.text(&format!("{region}.name"));
     }
-    let said = complaints(&settings.finish());
-    let begins = [
+    let reported = complaints(&settings.finish());
+    let prefixes = [
         "/etc/x/x.toml:3: ",
         "/etc/x/x.toml:2: listen: found an integer; use a quoted string",
         "/etc/x/x.toml:5: http.port: found a string; use an integer",
@@ -55,15 +55,17 @@ fn all_errors_are_reported_together_with_line_numbers() {
         "/etc/x/x.toml:1: lisen: unknown setting; valid keys: listen",
         "/etc/x/x.toml:7: foreign: unknown setting",
     ];
-    for begin in begins {
+    for prefix in prefixes {
         assert!(
-            said.iter().any(|said| said.starts_with(begin)),
-            "{begin} in {said:#?}"
+            reported.iter().any(|reported| reported.starts_with(prefix)),
+            "{prefix} in {reported:#?}"
         );
     }
     assert!(
-        said.iter().all(|said| !said.contains("foreign.key")),
-        "{said:#?}"
+        reported
+            .iter()
+            .all(|reported| !reported.contains("foreign.key")),
+        "{reported:#?}"
     );
 }
 
@@ -72,21 +74,24 @@ fn confusing_sections_and_values_is_explained() {
     let mut settings = parse("http = 3\n[data]\n[empty]\n");
     settings.text("http.listen");
     settings.text("data");
-    let said = complaints(&settings.finish());
+    let reported = complaints(&settings.finish());
     assert!(
-        said.iter()
-            .any(|said| said.contains(":1: http: unknown setting; this is a section")),
-        "{said:?}"
+        reported
+            .iter()
+            .any(|reported| reported.contains(":1: http: unknown setting; this is a section")),
+        "{reported:?}"
     );
     assert!(
-        said.iter()
-            .any(|said| said.contains(":2: data: unexpected section")),
-        "{said:?}"
+        reported
+            .iter()
+            .any(|reported| reported.contains(":2: data: unexpected section")),
+        "{reported:?}"
     );
     assert!(
-        said.iter()
-            .any(|said| said.contains(":3: empty: unknown setting")),
-        "{said:?}"
+        reported
+            .iter()
+            .any(|reported| reported.contains(":3: empty: unknown setting")),
+        "{reported:?}"
     );
 }
 
@@ -130,9 +135,9 @@ fn quoted_scalars_and_single_strings_as_lists_are_accepted() {
 
 #[test]
 fn a_lookalike_character_is_identified() {
-    let said = complaints(&parse("listen = “a:1”\n").finish());
+    let reported = complaints(&parse("listen = “a:1”\n").finish());
     assert!(
-        said[0].contains("character 10 of the line is a typographic quote (U+201C)"),
-        "{said:?}"
+        reported[0].contains("character 10 of the line is a typographic quote (U+201C)"),
+        "{reported:?}"
     );
 }

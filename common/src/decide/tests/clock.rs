@@ -4,7 +4,7 @@ use super::*;
 
 const UP: Outcome = Outcome::Up;
 
-/// The coordinator's clock is set; results come with ages, so they follow it.
+/// Steps the coordinator's clock. Results carry relative ages, so their times move with it.
 fn set_clock(world: &mut World, by_secs: i64) {
     world.state.clock_set(by_secs * 1000);
     world.now = world.now.moved(by_secs * 1000);
@@ -35,7 +35,7 @@ fn a_clock_set_back_after_an_outage_does_not_hide_the_next() {
     world.pass(secs(30));
     world.all(&UP);
     world.pass(secs(30));
-    // The same where nobody ran when the clock was set.
+    // The same holds if the clock is set back while the coordinator is stopped.
     world.now = world.now - secs(600);
     world.restart();
     for r in 0..3 {

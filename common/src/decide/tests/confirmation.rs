@@ -165,7 +165,7 @@ fn an_always_failing_agent_does_not_confirm_its_neighbors_lost_packet() {
 
 #[test]
 fn a_region_that_was_never_up_does_not_confirm_a_single_failure() {
-    // As after a start of everything: nobody remembers how it was.
+    // As after a cold start, no earlier results are known.
     let mut world = World::silent(monitor(3));
     for r in 0..3 {
         world.hear(r, &if r == 0 { down() } else { Outcome::Up });

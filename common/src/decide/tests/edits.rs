@@ -92,7 +92,7 @@ fn an_incident_survives_a_new_check_hash_until_all_affected_regions_vote_up() {
     );
     assert_eq!(world.transitions(), []);
     world.pass(secs(1));
-    let mended = world.now;
+    let recovered_at = world.now;
     world.hear(0, &UP);
     world.hear(1, &UP);
     assert_eq!(
@@ -103,7 +103,7 @@ fn an_incident_survives_a_new_check_hash_until_all_affected_regions_vote_up() {
     world.hear(2, &UP);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));
-    assert_eq!(incident.ended_at, Some(mended));
+    assert_eq!(incident.ended_at, Some(recovered_at));
 }
 
 #[test]
@@ -213,7 +213,8 @@ fn a_new_region_counts_with_its_first_result() {
     assert_eq!(world.votes(), (0, 4));
 }
 
-/// Found by a random scenario: an edit opened an incident on what had been seen before another.
+/// Regression: reassigning a region opened an incident based on results from before it was
+/// unassigned.
 #[test]
 fn a_reassigned_region_starts_without_a_vote() {
     let mut world = World::up(monitor(3));

@@ -16,7 +16,7 @@ fn world(regions: usize, k: u8, regional: bool) -> World {
     World::up(monitor)
 }
 
-/// Every region is heard, beginning with `first`, until all timers have run out.
+/// Reports results from every region, starting with `first`, until all timers have expired.
 fn settle(world: &mut World, votes: usize, first: usize) {
     let regions = world.monitor.spec.regions.len();
     for wait in [0, 1, 299, 61, 61] {
@@ -34,7 +34,8 @@ fn settle(world: &mut World, votes: usize, first: usize) {
     world.effects.clear();
 }
 
-/// The rule: k Down votes are global, fewer regional where that is on, none nothing.
+/// At least `k` Down votes mean a global incident. Fewer, but not zero, mean a regional one if
+/// those are enabled.
 fn expected(votes: usize, k: u8, regional: bool) -> Option<Scope> {
     let down = votes.count_ones();
     if down >= u32::from(k) {
@@ -46,15 +47,15 @@ fn expected(votes: usize, k: u8, regional: bool) -> Option<Scope> {
     }
 }
 
-fn assert_settled(world: &World, votes: usize, k: u8, regional: bool, story: &str) {
+fn assert_settled(world: &World, votes: usize, k: u8, regional: bool, context: &str) {
     let scope = expected(votes, k, regional);
-    assert_eq!(world.scope(), scope, "{story}");
+    assert_eq!(world.scope(), scope, "{context}");
     if let Some(incident) = world.state.incident() {
         let down = (0..7).filter(|r| votes >> r & 1 == 1);
         for r in down {
             assert!(
                 incident.named.contains(&region(r)),
-                "{story}: region {r} is not named"
+                "{context}: region {r} is not named"
             );
         }
     }
@@ -63,19 +64,19 @@ fn assert_settled(world: &World, votes: usize, k: u8, regional: bool, story: &st
     } else {
         Status::Up
     };
-    assert_eq!(world.status(), status, "{story}");
+    assert_eq!(world.status(), status, "{context}");
 }
 
-/// Each target from each start: one world per start, cloned for each target.
+/// Checks the transition from the votes `start` to each of `targets`.
 fn walk(regions: usize, k: u8, regional: bool, start: usize, targets: impl Iterator<Item = usize>) {
-    let mut began = world(regions, k, regional);
-    settle(&mut began, start, 0);
-    assert_settled(&began, start, k, regional, &format!("start {start:b}"));
+    let mut initial = world(regions, k, regional);
+    settle(&mut initial, start, 0);
+    assert_settled(&initial, start, k, regional, &format!("start {start:b}"));
     for target in targets {
-        let mut world = began.clone();
+        let mut world = initial.clone();
         settle(&mut world, target, target % regions);
-        let story = format!("S={regions} k={k} regional={regional}: {start:b} → {target:b}");
-        assert_settled(&world, target, k, regional, &story);
+        let context = format!("S={regions} k={k} regional={regional}: {start:b} → {target:b}");
+        assert_settled(&world, target, k, regional, &context);
     }
 }
 
@@ -91,8 +92,8 @@ fn the_scope_is_a_function_of_the_votes_alone_for_up_to_4_regions() {
     }
 }
 
-/// Which regions they are does not matter (see `relabelling_regions_changes_no_decision`), so of
-/// the starts and targets with the same numbers of Down votes, before, after and both, one each.
+/// Regions are interchangeable (see `relabelling_regions_changes_no_decision`), so one case
+/// suffices for each combination of the numbers of regions that vote Down before, after and both.
 #[test]
 fn the_scope_is_a_function_of_the_votes_alone_for_5_to_7_regions() {
     for regions in 5..=7_usize {
@@ -118,8 +119,8 @@ fn the_path_to_the_initial_state_does_not_matter() {
             settle(&mut world, first, 0);
             settle(&mut world, second, 1);
             settle(&mut world, target, 2);
-            let story = format!("k={k}: {first:b} → {second:b} → {target:b}");
-            assert_settled(&world, target, k, true, &story);
+            let context = format!("k={k}: {first:b} → {second:b} → {target:b}");
+            assert_settled(&world, target, k, true, &context);
         }
     }
 }

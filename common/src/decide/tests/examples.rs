@@ -4,8 +4,8 @@ use vigilmon_model::duration::parse;
 
 use super::*;
 
-/// The rows of each block of this sort, without its heading, as words.
-fn examples(sort: &str) -> Vec<Vec<Vec<&'static str>>> {
+/// Returns the rows of each code block with this tag, split into words and without the header.
+fn examples(tag: &str) -> Vec<Vec<Vec<&'static str>>> {
     let blocks = include_str!("../../../../docs/monitoring/quorum-and-incidents.md").split("```");
     let rows = |block: &'static str| {
         block
@@ -15,7 +15,7 @@ fn examples(sort: &str) -> Vec<Vec<Vec<&'static str>>> {
             .collect()
     };
     let found: Vec<_> = blocks
-        .filter(|block| block.starts_with(sort))
+        .filter(|block| block.starts_with(tag))
         .map(rows)
         .collect();
     assert!(!found.is_empty());
@@ -40,14 +40,14 @@ fn the_documented_timelines_are_accurate() {
     for rows in examples("timeline") {
         let mut world = World::up(monitor(3));
         for row in rows {
-            let heard = row[1..4]
+            let reporting = row[1..4]
                 .iter()
                 .enumerate()
                 .filter(|(_, word)| **word != "-");
-            let sees: Vec<_> = heard
+            let outcomes: Vec<_> = reporting
                 .map(|(r, word)| (r, if *word == "up" { Outcome::Up } else { down() }))
                 .collect();
-            world.pass_seeing_from(parse(row[0]).unwrap(), &sees);
+            world.pass_seeing_from(parse(row[0]).unwrap(), &outcomes);
             let told: Vec<_> = world.effects.drain(..).filter_map(told).collect();
             assert_eq!(
                 (world.status().as_str(), told.join(", ")),

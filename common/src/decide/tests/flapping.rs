@@ -7,7 +7,7 @@ use crate::uptime::outages;
 
 const UP: [Outcome; 3] = [Outcome::Up, Outcome::Up, Outcome::Up];
 
-/// Down for 30 s and up for a minute, so many times.
+/// Repeats a cycle of 30 seconds down and one minute up.
 fn flap(world: &mut World, times: usize) {
     for _ in 0..times {
         world.pass_seeing(secs(30), &[down(), down(), down()]);
@@ -76,10 +76,10 @@ fn a_monitor_has_a_response_time_during_the_hold() {
 fn the_hold_also_delays_narrowing() {
     let mut world = flapping();
     world.pass_seeing(secs(30), &[down(), down(), down()]);
-    let sees = [down(), Outcome::Up, Outcome::Up];
-    world.pass_seeing(secs(1170), &sees);
+    let outcomes = [down(), Outcome::Up, Outcome::Up];
+    world.pass_seeing(secs(1170), &outcomes);
     assert_eq!(world.transitions(), []);
-    world.pass_seeing(secs(30), &sees);
+    world.pass_seeing(secs(30), &outcomes);
     assert_eq!(world.transitions(), [Narrowed]);
 }
 

@@ -83,7 +83,7 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
     check_proof(state, before, after);
 }
 
-/// The evidence proves what was decided, and the votes of the moment allow it.
+/// Asserts that the evidence and the current votes justify the transition.
 fn check_proof(state: &MonitorState, before: Option<&Incident>, after: &Incident) {
     let last = after.transitions.last().unwrap();
     let evidence = last.evidence.as_ref();
@@ -100,13 +100,13 @@ fn check_proof(state: &MonitorState, before: Option<&Incident>, after: &Incident
     if let (Some(before), Some(resolution)) = (before, after.resolution) {
         let (ended, resolved) = (after.ended_at.unwrap(), after.resolved_at.unwrap());
         assert!(ended >= after.started_at && resolved >= ended);
-        let unhealed = state
+        let unrecovered = state
             .regions
             .iter()
             .filter(|region| before.named.contains(&region.name) && !region.recovered);
         match resolution {
-            Resolution::Recovered => assert_eq!(unhealed.count(), 0),
-            Resolution::Unobserved => assert!(unhealed.count() > 0),
+            Resolution::Recovered => assert_eq!(unrecovered.count(), 0),
+            Resolution::Unobserved => assert!(unrecovered.count() > 0),
             Resolution::Refuted => assert!(state.rules.regional_after.is_none()),
             Resolution::Forced
             | Resolution::Paused

@@ -19,11 +19,11 @@ fn is_down() -> World {
 #[test]
 fn resolving_is_rejected_while_regions_vote_down() {
     let mut world = is_down();
-    let refused = Refusal::StillDown {
+    let rejection = Refusal::StillDown {
         failing: 3,
         assigned: 3,
     };
-    assert_eq!(world.on(resolve(false)), Err(refused));
+    assert_eq!(world.on(resolve(false)), Err(rejection));
     assert_eq!(
         (world.effects.len(), world.scope()),
         (0, Some(Scope::Global))
@@ -34,11 +34,11 @@ fn resolving_is_rejected_while_regions_vote_down() {
 fn resolving_a_regional_incident_is_rejected_while_its_region_votes_down() {
     let mut world = World::up(monitor(3));
     world.pass_seeing(secs(330), &[down(), UP, UP]);
-    let refused = Refusal::StillDown {
+    let rejection = Refusal::StillDown {
         failing: 1,
         assigned: 3,
     };
-    assert_eq!(world.on(resolve(false)), Err(refused));
+    assert_eq!(world.on(resolve(false)), Err(rejection));
 }
 
 #[test]
@@ -176,13 +176,13 @@ fn a_comment_leaves_the_incident_as_it_was() {
 #[test]
 fn the_open_incident_keeps_its_notified_channels() {
     let mut world = is_down();
-    let told = vec![NotifiedChannel {
+    let notified = vec![NotifiedChannel {
         channel: vigilmon_model::id::ChannelId::from_bytes([3; 16]),
         events: Vec::new(),
         opened: true,
     }];
     let mut committed = world.state.incident().unwrap().clone();
-    committed.told.clone_from(&told);
+    committed.told.clone_from(&notified);
     let mut another = committed.clone();
     another.id = vigilmon_model::id::IncidentId::from_bytes([0; 16]);
     world.state.complete(&another);
@@ -193,7 +193,7 @@ fn the_open_incident_keeps_its_notified_channels() {
     world.state.complete(&committed);
     world.pass(secs(30));
     world.all(&UP);
-    assert_eq!(world.last_incident().told, told);
+    assert_eq!(world.last_incident().told, notified);
 }
 
 #[test]

@@ -46,7 +46,7 @@ mod verification;
 mod votes;
 mod warnings;
 
-/// The regions of a world, sorted as a specification has them.
+/// Region names, sorted as in a monitor specification.
 const REGIONS: [&str; 7] = [
     "af-south",
     "ap-east",
@@ -56,7 +56,7 @@ const REGIONS: [&str; 7] = [
     "us-east",
     "us-west",
 ];
-/// When a world begins, in seconds.
+/// The initial time, in seconds since the Unix epoch.
 const BEGIN: i64 = 1_800_000_000;
 
 fn secs(n: u64) -> Duration {
@@ -91,7 +91,7 @@ fn inconclusive() -> Outcome {
     Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "too many checks"))
 }
 
-/// Three regions, every 30 s, timeout 5 s, the defaults otherwise.
+/// A monitor with the given number of regions, a 30 s interval and a 5 s timeout.
 fn monitor(regions: usize) -> Monitor {
     let mut spec = MonitorSpec::new(
         Name::parse("api").unwrap(),
@@ -124,22 +124,22 @@ fn asked(nonce: u64, n: u32) -> Run {
     Run::Asked { nonce, n }
 }
 
-/// One monitor's state and all around it that a test needs.
+/// A monitor's state and its simulated environment.
 #[derive(Clone)]
 struct World {
     state: MonitorState,
     monitor: Monitor,
     now: Time,
-    /// What came out since it was last taken.
+    /// The effects emitted since they were last drained.
     effects: Vec<Effect>,
-    /// How long each check takes, and the certificate that it sees.
+    /// The duration reported for every check.
     took: Duration,
     certificate: Option<Validity>,
     domain_expires_at: Option<Time>,
 }
 
 impl World {
-    /// One agent in each region, connected, nothing heard yet.
+    /// One connected agent per region, and no results yet.
     fn silent(monitor: Monitor) -> Self {
         let mut world = Self::without_agents(monitor, Durable::default());
         for r in 0..world.monitor.spec.regions.len() {
@@ -148,7 +148,7 @@ impl World {
         world
     }
 
-    /// The same with one Up result from each region.
+    /// One connected agent per region, each with one Up result.
     fn up(monitor: Monitor) -> Self {
         let mut world = Self::silent(monitor);
         world.all(&Outcome::Up);
@@ -156,7 +156,7 @@ impl World {
         world
     }
 
-    /// Three regions with a regional incident that names region 0.
+    /// Three regions, with a regional incident that affects region 0.
     fn regional() -> Self {
         let mut world = Self::up(monitor(3));
         world.pass_seeing(secs(330), &[down(), Outcome::Up, Outcome::Up]);
@@ -169,7 +169,7 @@ impl World {
         world
     }
 
-    /// Three regions with a global incident that names regions 0 and 1.
+    /// Three regions, with a global incident that affects regions 0 and 1.
     fn global() -> Self {
         let mut world = Self::up(monitor(3));
         world.pass(secs(30));
@@ -197,7 +197,7 @@ impl World {
         }
     }
 
-    /// As after a start of the coordinator: only what is durable is left.
+    /// Simulates a coordinator restart, which keeps only the durable state.
     fn restart(&mut self) {
         let durable = self.state.durable();
         self.state = MonitorState::new(&self.monitor, durable, epoch(), self.now);
@@ -207,14 +207,14 @@ impl World {
     fn on(&mut self, input: Input<'_>) -> Result<(), Refusal> {
         let before = self.effects.len();
         let open_before = self.state.incident().cloned();
-        let answer = self.state.on(input, self.now, &mut self.effects);
+        let result = self.state.on(input, self.now, &mut self.effects);
         invariants::check(
             &self.state,
             open_before.as_ref(),
             &self.effects[before..],
             self.now,
         );
-        answer
+        result
     }
 
     fn without_flap_hold(&mut self) {
@@ -235,7 +235,7 @@ impl World {
         .unwrap();
     }
 
-    /// A result of region `r` that starts now.
+    /// Reports a result from the first agent of region `r`, for a check that starts now.
     fn hear(&mut self, r: usize, outcome: &Outcome) {
         self.hear_agent(agent(r, 0), outcome);
     }
@@ -269,7 +269,7 @@ impl World {
         }
     }
 
-    /// One result from the first agent of each region, 10 ms apart.
+    /// Reports one result from the first agent of each region, 10 ms apart.
     fn all(&mut self, outcome: &Outcome) {
         for r in 0..self.monitor.spec.regions.len() {
             self.hear(r, outcome);
@@ -277,7 +277,7 @@ impl World {
         }
     }
 
-    /// Time passes; timers fire when they are due.
+    /// Advances time, firing timers when they are due.
     fn pass(&mut self, span: Duration) {
         let until = self.now + span;
         while let Some(wake) = self.state.next_wake().filter(|&wake| wake <= until) {
@@ -287,22 +287,22 @@ impl World {
         self.now = until;
     }
 
-    /// Time passes, each region's first agent going on to see what `sees` says, every interval.
-    fn pass_seeing(&mut self, span: Duration, sees: &[Outcome]) {
+    /// Advances time while region `r` reports `outcomes[r]` at every interval.
+    fn pass_seeing(&mut self, span: Duration, outcomes: &[Outcome]) {
         let until = self.now + span;
         while self.now < until {
-            for (r, outcome) in sees.iter().enumerate() {
+            for (r, outcome) in outcomes.iter().enumerate() {
                 self.hear(r, outcome);
             }
             self.pass(self.monitor.spec.interval);
         }
     }
 
-    /// The same of some regions only.
-    fn pass_seeing_from(&mut self, span: Duration, sees: &[(usize, Outcome)]) {
+    /// Advances time while only the listed regions report their outcome at every interval.
+    fn pass_seeing_from(&mut self, span: Duration, outcomes: &[(usize, Outcome)]) {
         let until = self.now + span;
         while self.now < until {
-            for (r, outcome) in sees {
+            for (r, outcome) in outcomes {
                 self.hear(*r, outcome);
             }
             self.pass(self.monitor.spec.interval);
@@ -340,7 +340,7 @@ impl World {
         .unwrap();
     }
 
-    /// Who was asked since the last look, with delay and count; forgets all other effects.
+    /// Drains all effects and returns the check requests as (region, delay in seconds, count).
     fn asked(&mut self) -> Vec<(usize, u64, u32)> {
         let checks = self.effects.drain(..).filter_map(|effect| match effect {
             Effect::CheckNow(check) => {
@@ -353,7 +353,7 @@ impl World {
         checks.collect()
     }
 
-    /// The transitions since the last look; forgets all other effects.
+    /// Drains all effects and returns the incident transitions.
     fn transitions(&mut self) -> Vec<TransitionKind> {
         let incidents = self.effects.drain(..).filter_map(|effect| match effect {
             Effect::Transition(incident) => Some(incident.transitions.last().unwrap().kind),
@@ -362,7 +362,7 @@ impl World {
         incidents.collect()
     }
 
-    /// The incident of the last transition since the last look.
+    /// Returns the incident of the latest transition in `effects`.
     fn last_incident(&self) -> Incident {
         let mut incidents = self.effects.iter().filter_map(|effect| match effect {
             Effect::Transition(incident) => Some(incident),
@@ -371,7 +371,7 @@ impl World {
         *incidents.next_back().unwrap().clone()
     }
 
-    /// How many regions vote Down, and how many Up.
+    /// Returns the numbers of regions that vote Down and Up.
     fn votes(&self) -> (u8, u8) {
         (self.state.count.down, self.state.count.up)
     }

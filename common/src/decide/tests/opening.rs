@@ -46,7 +46,7 @@ fn an_incident_resolves_when_every_affected_region_votes_up() {
     let began = world.state.incident().unwrap().started_at;
     world.pass(secs(60));
     world.effects.clear();
-    let mended = world.now;
+    let recovered_at = world.now;
     world.hear(2, &Outcome::Up);
     assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1)]);
     world.pass(Duration::from_millis(50));
@@ -59,7 +59,7 @@ fn an_incident_resolves_when_every_affected_region_votes_up() {
     assert_eq!(incident.started_at, began);
     assert_eq!(
         incident.ended_at,
-        Some(mended),
+        Some(recovered_at),
         "the earliest sign of recovery dates it"
     );
     assert_eq!(world.transitions(), [TransitionKind::Resolved]);

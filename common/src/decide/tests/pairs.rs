@@ -26,12 +26,12 @@ enum Event {
     Tick,
 }
 
-/// What an input led to.
+/// The effect of an input on the incident.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Led {
     Nothing,
     Refused,
-    /// A region joined those named.
+    /// A region was added to the affected regions.
     Named,
     Moved(TransitionKind),
     Closed(Resolution),
@@ -41,9 +41,9 @@ use Led::{Closed, Moved, Named, Nothing, Refused};
 use Resolution::{Forced, Paused, Reassigned, Recovered, Removed};
 use TransitionKind::{Acknowledged, Commented, Opened};
 
-/// Without an incident; with a global one; with a regional one. Acknowledged ones behave as open
-/// ones do. Results and statuses are of region 0, which fails; those that say Down are of region 2,
-/// which does not.
+/// The expected reaction with no incident, a global one and a regional one. Acknowledged incidents
+/// behave like open ones. Down events apply to the healthy region 2, and all other results and
+/// statuses to the failing region 0.
 const TABLE: &[(Event, [Led; 3])] = &[
     (Event::Up, [Nothing, Nothing, Closed(Recovered)]),
     (Event::Degraded, [Nothing, Nothing, Closed(Recovered)]),
@@ -76,7 +76,7 @@ const TABLE: &[(Event, [Led; 3])] = &[
     (Event::Tick, [Nothing, Nothing, Nothing]),
 ];
 
-/// Gives the input; whether it was refused.
+/// Applies the event and returns whether it was rejected.
 fn give(world: &mut World, event: Event) -> bool {
     let by_hand = |action| Input::Action("bob".to_owned(), action);
     let note = "a note".to_owned();

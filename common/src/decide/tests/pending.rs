@@ -105,10 +105,10 @@ fn a_regional_incident_and_its_widening_both_wait() {
         (down(), Some(Scope::Regional), Scope::Global),
     ];
     for (second, before, after) in steps {
-        let sees = [down(), second, Outcome::Up];
-        world.pass_seeing(AFTER, &sees);
+        let outcomes = [down(), second, Outcome::Up];
+        world.pass_seeing(AFTER, &outcomes);
         assert_eq!(world.scope(), before);
-        world.pass_seeing(secs(1), &sees);
+        world.pass_seeing(secs(1), &outcomes);
         assert_eq!(world.scope(), Some(after));
     }
 }

@@ -93,7 +93,7 @@ fn tie_all(world: &mut World) {
     }
 }
 
-/// Applies one event, region r standing for `as_region[r]`.
+/// Applies one event, mapping region `r` to `as_region[r]`.
 fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
     match *event {
         Event::Hear { r, replica, sees } => {
@@ -132,17 +132,17 @@ fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
             ));
         }
         Event::Restart => {
-            let said = std::mem::take(&mut world.effects);
+            let effects = std::mem::take(&mut world.effects);
             world.restart();
-            world.effects = said;
+            world.effects = effects;
             tie_all(world);
         }
     }
 }
 
-/// What is decided, without the names: kinds and times of all transitions, and the status.
+/// Describes all transitions, status changes and warnings, without region names.
 fn story(world: &World) -> Vec<String> {
-    let told = world.effects.iter().filter_map(|effect| match effect {
+    let lines = world.effects.iter().filter_map(|effect| match effect {
         Effect::Transition(i) => {
             let last = i.transitions.last().unwrap();
             Some(format!(
@@ -160,7 +160,7 @@ fn story(world: &World) -> Vec<String> {
         Effect::Warning(warning) => Some(format!("{} at {}", warning.reason, warning.at)),
         Effect::CheckNow(_) | Effect::Save => None,
     });
-    told.collect()
+    lines.collect()
 }
 
 proptest! {
@@ -186,7 +186,7 @@ proptest! {
         prop_assert_eq!(story(&world), story(&relabelled));
     }
 
-    /// A re-evaluation after losing an uncommitted tail makes the same incidents again.
+    /// Re-evaluating inputs after uncommitted changes were lost must produce the same incidents.
     #[test]
     fn effects_and_ids_are_deterministic(
         setting in setting(),
@@ -202,7 +202,7 @@ proptest! {
         prop_assert_eq!(first.state.durable(), second.state.durable());
     }
 
-    /// A replay of what was already applied, as at a start, is harmless.
+    /// Replaying results that were already applied, as on startup, must be harmless.
     #[test]
     fn duplicate_results_change_nothing(
         setting in setting(),
@@ -221,7 +221,7 @@ proptest! {
         prop_assert_eq!(story(&once), story(&twice));
     }
 
-    /// What is durable says nothing that a transition or a save did not announce.
+    /// Every change to the durable state must emit a transition or a save.
     #[test]
     fn every_durable_change_emits_an_effect(
         setting in setting(),

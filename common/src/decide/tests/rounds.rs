@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The nonce of the last request.
+/// Returns the nonce of the first check request in `effects`.
 fn nonce(world: &World) -> u64 {
     let mut checks = world.effects.iter().filter_map(|effect| match effect {
         Effect::CheckNow(check) => Some(check.nonce),
@@ -21,7 +21,7 @@ fn times(n: u8) -> NonZeroU8 {
     NonZeroU8::new(n).unwrap()
 }
 
-/// How long a round of the world's monitor lasts: failures · (timeout + 1 s) + 3 s.
+/// The duration of a confirmation round of the test monitor: failures · (timeout + 1 s) + 3 s.
 const ROUND: Duration = Duration::from_secs(5 + 1 + 3);
 
 #[test]
@@ -256,17 +256,23 @@ fn down_regions_are_polled_with_backoff_for_intervals_above_60_s() {
     world.all(&down());
     let began = world.now;
     world.effects.clear();
-    let mut asked_at = Vec::new();
+    let mut requested_at = Vec::new();
     while world.now < began + secs(3000) {
         world.pass(secs(10));
-        let asked = world.asked();
-        if !asked.is_empty() {
-            assert_eq!(asked, [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
-            asked_at.push(world.now.since(began).as_secs());
+        let requests = world.asked();
+        if !requests.is_empty() {
+            assert_eq!(requests, [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
+            requested_at.push(world.now.since(began).as_secs());
         }
     }
-    assert_eq!(asked_at[..9], [60, 120, 180, 240, 300, 360, 420, 480, 540]);
-    let gaps: Vec<u64> = asked_at.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    assert_eq!(
+        requested_at[..9],
+        [60, 120, 180, 240, 300, 360, 420, 480, 540]
+    );
+    let gaps: Vec<u64> = requested_at
+        .windows(2)
+        .map(|pair| pair[1] - pair[0])
+        .collect();
     let last = *gaps.last().unwrap();
     assert!((200..=300).contains(&last), "a tenth of the age: {gaps:?}");
 }

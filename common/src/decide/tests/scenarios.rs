@@ -14,10 +14,10 @@ mod oracle;
 use agents::{Event, SimAgent};
 use oracle::Oracle;
 
-/// Scenarios in a run of the tests.
+/// The number of scenarios per test run.
 const SEEDS: u64 = 120;
 
-/// A small generator of numbers that look random; the same for the same seed.
+/// A deterministic pseudorandom number generator (`SplitMix64`).
 #[derive(Clone)]
 struct Dice(u64);
 
@@ -43,7 +43,7 @@ impl Dice {
     }
 }
 
-/// How often the hard spots were met; a run that misses one proves less than it says.
+/// Counts how often each edge case occurred, so that the test can require all of them.
 #[derive(Debug, Default)]
 struct Coverage(BTreeMap<&'static str, u32>);
 
@@ -67,17 +67,17 @@ const HARD_SPOTS: [&str; 16] = [
 ];
 
 impl Coverage {
-    fn met(&mut self, spot: &'static str) {
-        *self.0.entry(spot).or_default() += 1;
+    fn met(&mut self, case: &'static str) {
+        *self.0.entry(case).or_default() += 1;
     }
 }
 
-/// What may go wrong in a scenario.
+/// The faults that a scenario injects.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Weather {
-    /// Anything: outages of any number of regions, losses, edits, operator actions.
+    /// Outages in any number of regions, lost results, edits and operator actions.
     Storm,
-    /// The target is up all the time; the agents of region 0 alone see what is not there.
+    /// The target is always up, but the agents of region 0 report false failures.
     OneRegionLies,
 }
 
@@ -96,15 +96,15 @@ struct Sim {
 }
 
 impl Sim {
-    fn new(seed: u64, weather: Weather) -> Self {
-        let mut dice = Dice(seed);
-        let monitor = Self::monitor(&mut dice, weather);
+    fn new(seed: u64, faults: Weather) -> Self {
+        let mut rng = Dice(seed);
+        let monitor = Self::monitor(&mut rng, faults);
         let regions = monitor.spec.regions.len();
         let world = World::without_agents(monitor, Durable::default());
         let mut sim = Self {
             world,
-            dice,
-            weather,
+            dice: rng,
+            weather: faults,
             truth: vec![false; regions],
             agents: Vec::new(),
             queue: BTreeMap::new(),
@@ -125,21 +125,21 @@ impl Sim {
         sim
     }
 
-    fn monitor(dice: &mut Dice, weather: Weather) -> Monitor {
-        let least = if weather == Weather::OneRegionLies {
+    fn monitor(rng: &mut Dice, faults: Weather) -> Monitor {
+        let minimum = if faults == Weather::OneRegionLies {
             2
         } else {
             1
         };
-        let regions = least + usize::try_from(dice.below(5)).unwrap();
+        let regions = minimum + usize::try_from(rng.below(5)).unwrap();
         let mut monitor = monitor(regions);
         let spec = &mut monitor.spec;
-        spec.interval = secs(dice.of(&[10, 30, 60, 300]));
-        spec.timeout = secs(dice.of(&[2, 5, 10]));
-        spec.failures = NonZeroU8::new(dice.of(&[1, 1, 2, 3])).unwrap();
-        spec.successes = NonZeroU8::new(dice.of(&[1, 1, 2])).unwrap();
-        spec.regional_after = secs(dice.of(&[0, 60, 300]));
-        spec.quorum = match (weather, dice.below(4)) {
+        spec.interval = secs(rng.of(&[10, 30, 60, 300]));
+        spec.timeout = secs(rng.of(&[2, 5, 10]));
+        spec.failures = NonZeroU8::new(rng.of(&[1, 1, 2, 3])).unwrap();
+        spec.successes = NonZeroU8::new(rng.of(&[1, 1, 2])).unwrap();
+        spec.regional_after = secs(rng.of(&[0, 60, 300]));
+        spec.quorum = match (faults, rng.below(4)) {
             (Weather::Storm, 0) => Policy::Any,
             (_, 1) => Policy::All,
             _ => Policy::Majority,
@@ -147,7 +147,7 @@ impl Sim {
         monitor
     }
 
-    /// The regions' slots spread evenly over the interval, a region's agents between two of them.
+    /// Spreads the regions evenly over the interval, with second agents halfway between regions.
     fn phase(&self, at: usize) -> Duration {
         let regions = u32::try_from(self.truth.len()).unwrap();
         let replica = u32::from(self.agents[at].id.as_bytes()[1]);
@@ -161,7 +161,7 @@ impl Sim {
             .insert((self.world.now + wait, self.queued), event);
     }
 
-    /// Runs for a while; whatever is due happens in its order.
+    /// Advances time by `span`, processing events and timers in order.
     fn run(&mut self, span: Duration) {
         let until = self.world.now + span;
         while let Some((&(at, n), _)) = self.queue.iter().next() {
@@ -170,7 +170,7 @@ impl Sim {
             }
             let wake = self.world.state.next_wake().filter(|&wake| wake < at);
             if let Some(wake) = wake {
-                // Now and then a timer is late: the next input must do as well.
+                // Sometimes skip the timer, as if it were late. The next input must then catch up.
                 let late = !self.healed && self.dice.one_in(4);
                 if !late {
                     self.world.now = wake;
@@ -202,7 +202,7 @@ impl Sim {
         self.follow(seen);
     }
 
-    /// Lets effects take their course, and checks what they claim.
+    /// Executes the effects from index `from`, and verifies incident transitions.
     fn follow(&mut self, from: usize) {
         let effects: Vec<Effect> = self.world.effects.drain(from..).collect();
         for effect in effects {
@@ -216,7 +216,7 @@ impl Sim {
 
     fn moved(&mut self, incident: &Incident) {
         let last = incident.transitions.last().unwrap();
-        let spot = match (last.kind, incident.scope, incident.resolution) {
+        let case = match (last.kind, incident.scope, incident.resolution) {
             (TransitionKind::Opened, Scope::Global, _) => Some("opened global"),
             (TransitionKind::Opened, _, _) => Some("opened regional"),
             (TransitionKind::Widened, _, _) => Some("widened"),
@@ -224,7 +224,7 @@ impl Sim {
             (_, _, Some(resolution)) => Some(resolution.as_str()),
             (_, _, None) => None,
         };
-        spot.into_iter().for_each(|spot| self.coverage.met(spot));
+        case.into_iter().for_each(|case| self.coverage.met(case));
         if self.weather == Weather::OneRegionLies && !self.healed {
             assert_eq!(
                 incident.scope,
@@ -236,7 +236,7 @@ impl Sim {
     }
 }
 
-/// Trouble for an hour or three, then quiet.
+/// Injects 40 to 119 random faults at random times.
 fn trouble(sim: &mut Sim) {
     let steps = 40 + sim.dice.below(80);
     for _ in 0..steps {
@@ -250,38 +250,38 @@ fn trouble(sim: &mut Sim) {
     }
 }
 
-/// What must become of it once all is well: an incident closes in time, a true outage opens one
-/// in time and is closed in time, and the loss of the monitoring itself leaves no trace.
+/// Stops all faults and checks liveness: any open incident resolves, a real outage opens and
+/// resolves an incident in time, and disconnecting all agents opens none.
 fn healed(sim: &mut Sim) {
     sim.world.without_flap_hold();
     sim.heal();
     let rules = sim.world.state.rules.clone();
     let regions = u32::try_from(sim.truth.len()).unwrap();
-    // Time on the way, there and back, that the bounds of the rules leave out.
-    let travel = secs(2);
+    // Round-trip network latency, which the rules' time limits exclude.
+    let latency = secs(2);
     let closes = rules.interval
         + rules.timeout * 2
         + (rules.timeout + secs(1)) * rules.successes
         + secs(5)
-        + travel;
-    // Old sessions' results are still on their way; a whole window settles who votes what.
+        + latency;
+    // Wait until delayed results have arrived and old votes have expired.
     sim.run(rules.window() * 2 + rules.silence_timeout());
     assert_eq!(
         (sim.world.scope(), sim.world.status()),
         (None, Status::Up),
         "it must be quiet"
     );
-    let truth_down = sim.world.now;
+    let down_since = sim.world.now;
     sim.truth.fill(true);
     let opens = rules.interval / regions
         + rules.timeout
         + rules::round_duration(rules.timeout, rules.failures)
-        + travel;
+        + latency;
     sim.run(opens);
     assert_eq!(
         sim.world.scope(),
         Some(Scope::Global),
-        "down since {truth_down}, unseen"
+        "down since {down_since}, unseen"
     );
     sim.run(secs(300));
     sim.truth.fill(false);
@@ -308,9 +308,9 @@ fn healed(sim: &mut Sim) {
     );
 }
 
-fn run(seed: u64, weather: Weather) -> Coverage {
-    println!("seed {seed} {weather:?}");
-    let mut sim = Sim::new(seed, weather);
+fn run(seed: u64, faults: Weather) -> Coverage {
+    println!("seed {seed} {faults:?}");
+    let mut sim = Sim::new(seed, faults);
     trouble(&mut sim);
     healed(&mut sim);
     sim.coverage
@@ -320,14 +320,14 @@ fn run(seed: u64, weather: Weather) -> Coverage {
 fn random_scenarios_preserve_the_invariants_and_cover_the_edge_cases() {
     let mut total = Coverage::default();
     for seed in 0..SEEDS {
-        for (spot, n) in run(seed, Weather::Storm).0 {
-            *total.0.entry(spot).or_default() += n;
+        for (case, n) in run(seed, Weather::Storm).0 {
+            *total.0.entry(case).or_default() += n;
         }
     }
     println!("{total:#?}");
     let missed: Vec<_> = HARD_SPOTS
         .iter()
-        .filter(|spot| !total.0.contains_key(*spot))
+        .filter(|case| !total.0.contains_key(*case))
         .collect();
     assert!(missed.is_empty(), "never met: {missed:?}");
 }

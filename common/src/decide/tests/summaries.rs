@@ -4,7 +4,7 @@ use super::*;
 
 const UP: Outcome = Outcome::Up;
 
-/// A start of the coordinator after which all agents are connected and nothing was heard.
+/// Restarts the coordinator and reconnects all agents, without any results.
 fn restarted(world: &mut World) {
     world.restart();
     for r in 0..world.monitor.spec.regions.len() {
@@ -249,7 +249,8 @@ fn loss_of_the_monitoring_itself_opens_nothing_afterwards() {
     assert_eq!((world.status(), world.transitions()), (Status::Up, vec![]));
 }
 
-/// Found by a random scenario: the first failure of two made a live Up vote of a summary's.
+/// Regression: the first of two required failures turned an Up vote from a summary into a live
+/// vote.
 #[test]
 fn a_down_result_does_not_renew_an_up_vote() {
     let mut two = monitor(1);
@@ -267,7 +268,7 @@ fn a_down_result_does_not_renew_an_up_vote() {
     );
 }
 
-/// Found by a random scenario: an incident narrowed to no region at all.
+/// Regression: an incident narrowed to an empty set of regions.
 #[test]
 fn an_incident_narrows_to_no_fewer_than_the_regions_that_did_not_vote_up_live() {
     let mut world = World::up(monitor(3));
@@ -286,28 +287,28 @@ fn an_incident_narrows_to_no_fewer_than_the_regions_that_did_not_vote_up_live() 
     );
 }
 
-/// The results of a story, to be applied again as a start of the coordinator does it.
-fn again(world: &mut World, story: &[(usize, Time, Outcome)]) {
-    for (r, started, outcome) in story {
+/// Applies earlier results again, as the coordinator does on startup.
+fn again(world: &mut World, history: &[(usize, Time, Outcome)]) {
+    for (r, started, outcome) in history {
         world.hear_run(agent(*r, 0), *started, Run::Slot(*started), outcome);
     }
 }
 
-/// Found end to end: the Ups from before the incident, applied again to a monitor without votes,
-/// resolved it, and the Downs behind them opened a second one.
+/// Regression: replayed Up results from before an incident resolved it, and the Down results after
+/// them opened a second one.
 #[test]
 fn already_evaluated_results_neither_close_nor_open_an_incident() {
     let mut world = World::silent(monitor(3));
-    let mut story = Vec::new();
+    let mut history = Vec::new();
     for outcome in [UP, down(), UP] {
         for r in 0..3 {
-            story.push((r, world.now, outcome.clone()));
+            history.push((r, world.now, outcome.clone()));
             world.hear(r, &outcome);
             world.pass(Duration::from_millis(10));
         }
         let open = world.state.incident().cloned();
         restarted(&mut world);
-        again(&mut world, &story);
+        again(&mut world, &history);
         assert_eq!(world.transitions(), [], "after {outcome:?}");
         assert_eq!(world.state.incident(), open.as_ref());
         for r in 0..3 {

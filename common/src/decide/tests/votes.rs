@@ -12,7 +12,7 @@ fn two(n: u8) -> NonZeroU8 {
     NonZeroU8::new(n).unwrap()
 }
 
-/// `W` of the world's monitor.
+/// How long a vote of the test monitor stays fresh: 2 · interval + timeout + 10 s.
 const WINDOW: Duration = Duration::from_secs(2 * 30 + 5 + 10);
 
 #[test]
@@ -237,7 +237,7 @@ fn an_agent_that_changes_region_loses_its_vote() {
     assert_eq!(world.votes(), (0, 2));
 }
 
-/// Nearly every result takes this way, so it must not grow: no judging, no allocation.
+/// Nearly every result takes this path, so it must not re-evaluate or allocate.
 #[test]
 fn an_up_result_that_only_renews_a_vote_takes_the_fast_path() {
     let mut world = World::up(monitor(3));
@@ -308,11 +308,11 @@ fn neither_the_first_nor_the_last_to_see_an_outage_is_outvoted() {
 fn a_quarantined_region_without_a_fresh_result_is_not_shown_as_up() {
     let mut world = World::up(monitor(3));
     world.on(Input::Quarantined(&[region(0)])).unwrap();
-    for sees in ["up", "nothing"] {
+    for reported in ["up", "nothing"] {
         let reason = world.state.view(world.now).regions.remove(0).reason;
         assert_eq!(
             reason.unwrap().text,
-            format!("the region is quarantined; it reports: {sees}")
+            format!("the region is quarantined; it reports: {reported}")
         );
         world.pass(secs(300));
     }

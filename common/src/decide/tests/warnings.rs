@@ -9,7 +9,7 @@ use crate::warning::{Warning, WarningAbout};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Slow from 1 s on, and as bad as an outage from 3 s on.
+/// A monitor with latency thresholds of 1 s (warning) and 3 s (critical).
 pub(super) fn timed() -> Monitor {
     let mut http = HttpSpec::to("https://api.example.com/health".parse().unwrap());
     http.degraded_latency = Some(DegradedLatency {
@@ -36,14 +36,14 @@ impl World {
         warnings.collect()
     }
 
-    /// For so long every region sees the same.
+    /// Reports `outcome` from every region for `span` seconds, and returns the warnings.
     fn seeing(&mut self, span: u64, outcome: &Outcome) -> Vec<Warning> {
-        let sees = vec![outcome.clone(); 3];
-        self.pass_seeing(secs(span), &sees);
+        let outcomes = vec![outcome.clone(); 3];
+        self.pass_seeing(secs(span), &outcomes);
         self.warnings()
     }
 
-    /// One that goes out is told to these channels, as the caller of the state does.
+    /// Records that `channels` were notified of the warning, as the engine does.
     fn tell(&mut self, warning: &Warning, channels: &[u8]) {
         self.state
             .warned(warning, channels.iter().copied().map(channel));
@@ -53,9 +53,9 @@ impl World {
 #[test]
 fn a_slow_site_warns_once_and_clears_once() {
     let mut world = World::up(timed());
-    let begun = world.seeing(600, &degraded());
-    let [warning] = &begun[..] else {
-        panic!("one warning: {begun:?}");
+    let raised = world.seeing(600, &degraded());
+    let [warning] = &raised[..] else {
+        panic!("one warning: {raised:?}");
     };
     let about = WarningAbout::Degraded { threshold: secs(1) };
     assert_eq!((warning.about, warning.seq), (about, 1));
@@ -66,12 +66,12 @@ fn a_slow_site_warns_once_and_clears_once() {
     );
     assert_eq!(warning.reason.text, "took 1.2 s");
     world.tell(warning, &[4, 2, 4]);
-    // Fast for a while, then slow again: the same warning goes on.
+    // A brief recovery neither clears nor repeats the warning.
     assert_eq!(world.seeing(120, &Outcome::Up), []);
     assert_eq!(world.seeing(120, &degraded()), []);
-    let over = world.seeing(600, &Outcome::Up);
-    let [end] = &over[..] else {
-        panic!("one end: {over:?}");
+    let cleared = world.seeing(600, &Outcome::Up);
+    let [end] = &cleared[..] else {
+        panic!("one end: {cleared:?}");
     };
     assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
     assert_eq!((end.id, end.seq), (warning.id, 2));
@@ -82,7 +82,7 @@ fn a_slow_site_warns_once_and_clears_once() {
 
 #[test]
 fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
-    for (interval, least) in [(5, 60), (30, 150)] {
+    for (interval, minimum) in [(5, 60), (30, 150)] {
         let mut monitor = timed();
         monitor.spec.interval = secs(interval);
         let mut world = World::up(monitor);
@@ -93,7 +93,7 @@ fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
             assert!(world.now.since(fast) < secs(1000));
         }
         let took = world.now.since(fast).as_secs();
-        let slack = least..=least + 3 * interval;
+        let slack = minimum..=minimum + 3 * interval;
         assert!(slack.contains(&took), "{interval} s: after {took} s");
     }
 }
@@ -125,9 +125,9 @@ fn the_critical_threshold_uses_the_monitors_severity() {
 
     let mut world = World::up(timed());
     world.took = secs(4);
-    let at_once = world.seeing(120, &degraded());
-    assert_eq!(at_once.len(), 1);
-    assert_eq!(at_once[0].severity, Severity::Critical);
+    let immediate = world.seeing(120, &degraded());
+    assert_eq!(immediate.len(), 1);
+    assert_eq!(immediate[0].severity, Severity::Critical);
 }
 
 #[test]
@@ -161,8 +161,8 @@ fn a_pause_or_removal_clears_the_warning() {
 fn after_a_restart_a_warning_is_not_repeated_and_still_clears() {
     let mut world = World::up(timed());
     world.certificate = Some(certificate(13));
-    let told = world.seeing(120, &degraded());
-    assert_eq!(told.len(), 2, "slow, and a certificate that ends soon");
+    let warnings = world.seeing(120, &degraded());
+    assert_eq!(warnings.len(), 2, "slow, and a certificate that ends soon");
     world.restart();
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);
@@ -171,7 +171,7 @@ fn after_a_restart_a_warning_is_not_repeated_and_still_clears() {
     assert_eq!(world.seeing(600, &Outcome::Up).len(), 1);
 }
 
-/// Of a year, with so many days left when a world begins.
+/// A one-year certificate with `days` days left at the start of the test.
 fn certificate(days: u32) -> Validity {
     let not_after = Time::from_secs(BEGIN) + DAY * days + secs(3600);
     Validity {
@@ -196,7 +196,7 @@ fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
         }
     }
     let said = |days: u64| format!("the certificate expires in {days} days");
-    // Seen at the next check after the threshold.
+    // Each warning is raised by the first check after its threshold.
     let expected = [(30, said(29)), (14, said(13)), (7, said(6))];
     assert_eq!(days, expected);
     let view = world.state.view(world.now);
@@ -207,9 +207,9 @@ fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
 fn only_the_shortest_of_several_reached_thresholds_warns() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(3));
-    let told = world.seeing(60, &Outcome::Up);
-    let [warning] = &told[..] else {
-        panic!("{told:?}");
+    let warnings = world.seeing(60, &Outcome::Up);
+    let [warning] = &warnings[..] else {
+        panic!("{warnings:?}");
     };
     assert!(matches!(
         warning.about,
@@ -217,7 +217,7 @@ fn only_the_shortest_of_several_reached_thresholds_warns() {
     ));
 }
 
-/// An agent that was cut off sends what it saw meanwhile.
+/// A reconnected agent sends the results that it buffered.
 #[test]
 fn a_stale_result_causes_no_certificate_warning() {
     let mut world = World::up(monitor(3));
@@ -233,12 +233,12 @@ fn a_stale_result_causes_no_certificate_warning() {
 #[test]
 fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
     let mut world = World::up(monitor(3));
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     for round in 0..20 {
         world.certificate = Some(certificate(if round % 2 == 0 { 5 } else { 365 }));
-        told.extend(world.seeing(30, &Outcome::Up));
+        warnings.extend(world.seeing(30, &Outcome::Up));
     }
-    assert_eq!(told.len(), 1);
+    assert_eq!(warnings.len(), 1);
 }
 
 #[test]
@@ -264,10 +264,10 @@ fn a_new_threshold_counts_from_the_next_check() {
     world.save(|monitor| {
         let mut problems = vigilmon_model::problem::Problems::none();
         let mut http = monitor.spec.kind.http().unwrap().clone();
-        let given = [DAY * 60];
+        let thresholds = [DAY * 60];
         http.cert_warn = vigilmon_model::certificate::ExpiryWarnings::check(
             "cert_warn",
-            Some(&given),
+            Some(&thresholds),
             &mut problems,
         );
         monitor.spec.kind = Kind::Http(Box::new(http));
@@ -291,11 +291,11 @@ fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
     let mut insecure = monitor(3);
     let mut http = insecure.spec.kind.http().unwrap().clone();
     let mut problems = vigilmon_model::problem::Problems::none();
-    let given = [DAY * 7];
+    let thresholds = [DAY * 7];
     http.insecure = true;
     http.cert_warn = vigilmon_model::certificate::ExpiryWarnings::check(
         "cert_warn",
-        Some(&given),
+        Some(&thresholds),
         &mut problems,
     );
     insecure.spec.kind = Kind::Http(Box::new(http));
@@ -304,9 +304,9 @@ fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
         not_after: world.now - DAY,
         not_before: world.now - DAY * 90,
     });
-    let told = world.seeing(300, &Outcome::Up);
-    assert_eq!(told.len(), 1, "{told:?}");
-    assert_eq!(told[0].reason.text, "the certificate has expired");
+    let warnings = world.seeing(300, &Outcome::Up);
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert_eq!(warnings[0].reason.text, "the certificate has expired");
 }
 
 fn domain_monitor(expiry_warn: &[Duration]) -> Monitor {

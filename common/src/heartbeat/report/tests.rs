@@ -15,8 +15,8 @@ const FORM: &str = "application/x-www-form-urlencoded";
 
 #[test]
 fn queries_of_other_services_keep_their_meaning() {
-    for (query, means) in [
-        // Uptime Kuma; its older URLs say `true`.
+    for (query, expected) in [
+        // Uptime Kuma, whose older URLs use `true`
         ("status=up&msg=OK&ping=", Some(Signal::Success)),
         ("status=true&msg=OK&ping=", Some(Signal::Success)),
         ("status=down&msg=disk%20full&ping=12", Some(Signal::Fail)),
@@ -42,7 +42,7 @@ fn queries_of_other_services_keep_their_meaning() {
         ("status=error&environment=production", Some(Signal::Fail)),
     ] {
         let report = Report::of_query(query);
-        assert_eq!(report.signal, means, "{query}");
+        assert_eq!(report.signal, expected, "{query}");
         assert_eq!(report.unclear, [], "{query}");
     }
 }
@@ -69,14 +69,18 @@ fn case_whitespace_and_paste_artifacts_are_ignored() {
 
 #[test]
 fn every_nonzero_exit_code_is_a_failure() {
-    for (code, means) in [
+    for (code, expected) in [
         ("0", Signal::Exit(0)),
         ("255", Signal::Exit(255)),
         ("256", Signal::Fail),
         ("-9", Signal::Fail),
         ("3221225786", Signal::Fail),
     ] {
-        assert_eq!(signal(&format!("exit_code={code}")), Some(means), "{code}");
+        assert_eq!(
+            signal(&format!("exit_code={code}")),
+            Some(expected),
+            "{code}"
+        );
     }
 }
 
@@ -93,7 +97,7 @@ fn the_worst_of_several_parameters_wins() {
 fn an_invalid_value_is_reported_once_with_the_valid_ones() {
     let state = "ignored invalid status: use up, down or start";
     assert_eq!(said("status=purple&status=green"), [state]);
-    // A number may be an exit code, where 1 is bad, or a truth value, where it is good.
+    // A number is ambiguous: 1 means failure as an exit code, but success as a boolean.
     assert_eq!(said("status=1"), [state]);
     assert_eq!(
         said("exit_code=many&success=perhaps"),
@@ -291,17 +295,17 @@ fn the_docs_list_every_parameter_and_status() {
     let manual = include_str!("../../../../docs/getting-started/migrating.md");
     let section = manual.split("### Coming from another monitor").nth(1);
     let table = section.unwrap().split("\n| Service |").next().unwrap();
-    let rows = |means: &str| -> String {
-        let rows = table.lines().filter(|line| line.contains(means));
+    let rows = |expected: &str| -> String {
+        let rows = table.lines().filter(|line| line.contains(expected));
         rows.collect()
     };
     for (word, signal) in WORDS {
-        let means = match signal {
+        let expected = match signal {
             Signal::Success => "| Success",
             Signal::Start => "| Start",
             Signal::Fail | Signal::Exit(_) | Signal::Log => "| Failure",
         };
-        assert!(rows(means).contains(&format!("`{word}`")), "{word}");
+        assert!(rows(expected).contains(&format!("`{word}`")), "{word}");
     }
     for (name, _, _) in PARAMETERS {
         assert!(table.contains(&format!("`{name}`")), "{name}");

@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn systemd_timers_are_converted_to_cron() {
-        for (given, flags) in [
+        for (input, flags) in [
             ("daily", "--cron '0 0 * * *'"),
             ("weekly UTC", "--cron '0 0 * * 1' --tz UTC"),
             ("*-*-* 02:00:00", "--cron '0 2 * * *'"),
@@ -161,20 +161,20 @@ mod tests {
             ("*:*:*", ""),
             ("", ""),
         ] {
-            assert_eq!(said(systemd(given)), flags, "{given}");
+            assert_eq!(said(systemd(input)), flags, "{input}");
         }
     }
 
     #[test]
     fn eventbridge_weekdays_are_numbered_from_one() {
-        for (given, flags) in [
+        for (input, flags) in [
             ("0 2 * * ? *", "--cron '0 2 * * *'"),
             ("0 2 ? * 2-6 *", "--cron '0 2 * * MON-FRI'"),
             ("0 2 ? * 2#1 *", "--cron '0 2 * * MON#1'"),
             ("0 2 ? * SAT,1 *", "--cron '0 2 * * SAT,SUN'"),
             ("0 2 * * ?", ""),
         ] {
-            assert_eq!(said(eventbridge(given)), flags, "{given}");
+            assert_eq!(said(eventbridge(input)), flags, "{input}");
         }
         assert_eq!(said(rate("5 minutes")), "--every 5m");
         assert_eq!(said(rate("often")), "");

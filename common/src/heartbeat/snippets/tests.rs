@@ -88,8 +88,8 @@ fn every_snippet_contains_the_url_and_no_placeholder() {
 fn every_snippet_retries_refused_connections_for_30_s() {
     for Snippet { tool, text, .. } in all(URL, &cron("*/5 * * * *", "UTC")) {
         let curls = text.matches("curl -").count();
-        let patient = text.matches("--retry 5 --retry-connrefused").count();
-        assert_eq!(curls, patient, "{tool}: {text}");
+        let retrying = text.matches("--retry 5 --retry-connrefused").count();
+        assert_eq!(curls, retrying, "{tool}: {text}");
         let pauses = ["0, 1, 2, 4, 8, 16", "total=5, backoff_factor=1"];
         let pauses = pauses.iter().any(|pauses| text.contains(pauses));
         assert!(pauses || curls > 0, "{tool}: {text}");
@@ -163,13 +163,13 @@ fn the_portable_expression_matches_the_same_times() {
     for expression in odd {
         let spec = cron(expression, "Europe/Berlin");
         let portable = Times::of(&spec).portable().unwrap();
-        let Schedule::Cron(given) = &spec.schedule else {
+        let Schedule::Cron(input) = &spec.schedule else {
             panic!("it is one");
         };
         let same = Cron::parse(&portable, "Europe/Berlin").unwrap();
         let mut at = Time::from_secs(1_772_359_323);
         for _ in 0..50 {
-            let next = given.expected_after(at).unwrap().at;
+            let next = input.expected_after(at).unwrap().at;
             let other = same.expected_after(at).unwrap().at;
             assert_eq!(next, other, "{expression} as {portable}");
             at = next;
@@ -236,14 +236,14 @@ fn file_names_are_portable() {
 
 #[test]
 fn crontab_lines_use_only_standard_syntax() {
-    for (given, line) in [
+    for (input, line) in [
         ("*/15 7/4 * * MON-FRI", "*/15 7-23/4 * * MON-FRI"),
         ("5/20 2 * * FRI-SUN", "5-59/20 2 * * 5-7"),
         ("0 2 */2 * 6", "0 2 */2 * 6"),
         ("5/60 */24 1,15/9 JAN *", "5-59/60 */24 1,15-31/9 JAN *"),
     ] {
-        let text = text(&cron(given, "UTC"), "cron");
-        assert!(text.contains(&format!("\n{line} curl ")), "{given}: {text}");
+        let text = text(&cron(input, "UTC"), "cron");
+        assert!(text.contains(&format!("\n{line} curl ")), "{input}: {text}");
     }
     for odd in ["0 2 L * *", "0 2 15W * *", "0 2 * * 5#3", "0 2 * * 5L"] {
         let text = text(&cron(odd, "UTC"), "cron");
@@ -262,14 +262,14 @@ fn an_oversized_step_becomes_a_single_value() {
 
 #[test]
 fn systemd_timers_support_the_last_and_nth_day_of_a_month() {
-    for (given, calendar) in [
+    for (input, calendar) in [
         ("0 2 L * *", "*-*~01 02:00:00"),
         ("*/60 2 * * 5#3", "Fri *-*-15..21 02:00:00"),
         ("0 2 * * FRI#5", "Fri *-*-29..31 02:00:00"),
         ("30 2 * JAN-MAR 7L", "Sun *-01..03~07/1 02:30:00"),
     ] {
         let line = format!("OnCalendar={calendar} Europe/Berlin");
-        says(&cron(given, "Europe/Berlin"), "systemd", &line);
+        says(&cron(input, "Europe/Berlin"), "systemd", &line);
     }
     for neither in ["0 2 15W * *", "0 2 L,15 * *", "0 2 * * 1,6#1", "0 2 L * 5"] {
         assert!(

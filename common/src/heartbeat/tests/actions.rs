@@ -96,7 +96,7 @@ fn editing_the_schedule_restarts_the_deadline() {
     assert_eq!(world.status(), Down, "nobody has heard that it is well");
     world.success();
     assert_eq!(world.status(), Up);
-    // One that was never pinged still waits for its first.
+    // A heartbeat that was never pinged keeps waiting for its first ping.
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.save(|h| h.spec.schedule = Schedule::Every(hours(1)));
     world.pass(hours(100));
@@ -137,7 +137,8 @@ fn removing_the_run_limit_does_not_alert() {
     let mut begun = World::begin(&draft, at(BEGIN));
     begun.says(Signal::Start);
     let take_away = |world: &mut World| world.save(|h| h.spec.max_run = None);
-    // In time: from the start of the run on, as if there had been no limit.
+    // If the deadline has not passed, it counts from the start of the run, as if there had been no
+    // limit.
     let mut world = begun.clone();
     world.pass(mins(30));
     take_away(&mut world);
@@ -145,7 +146,7 @@ fn removing_the_run_limit_does_not_alert() {
     assert!(world.incidents.is_empty());
     world.pass(secs(1));
     assert_eq!(world.open().started_at, at(BEGIN) + hours(1));
-    // Long over: from the edit on.
+    // If that deadline has already passed, it counts from the edit.
     for shorter in [None, Some(hours(2))] {
         let mut world = begun.clone();
         world.pass(hours(3));

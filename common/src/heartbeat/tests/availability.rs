@@ -15,22 +15,22 @@ fn a_gap_of_over_six_seconds_between_polls_is_downtime() {
     let mut clocks = Availability::new(None);
     assert_eq!(clocks.look(Open, START, secs(0)), None);
     assert_eq!(clocks.look(Open, START + secs(6), secs(6)), None);
-    // Stopped: both clocks went on.
+    // The process was stopped: both clocks advanced.
     let (from, up) = (START + secs(6), START + secs(60));
     let stopped = downtime(from, up, Duration::ZERO);
     assert_eq!(clocks.look(Open, up, secs(60)), stopped);
     assert_eq!(clocks.look(Open, up, secs(60)), None);
-    // Suspended, or set forward: only the wall clock did.
+    // The host was suspended or the clock was set forward: only the wall clock advanced.
     let later = up + hours(2);
     let stepped = downtime(up, later, hours(2) - secs(1));
     assert_eq!(clocks.look(Open, later, secs(61)), stepped);
-    // Set back, and then stopped: both are found.
+    // The clock was set back and the process was stopped: both are detected.
     let back = later - hours(1) + secs(30);
     let set_back = Some(Gap::SetBack(hours(1)));
     assert_eq!(clocks.look(Open, back, secs(91)), set_back);
     let stopped = downtime(later - hours(1), back, Duration::ZERO);
     assert_eq!(clocks.look(Open, back, secs(91)), stopped);
-    // A little back is how clocks are.
+    // Small backward steps are normal and ignored.
     let little = back - Duration::from_millis(900);
     assert_eq!(clocks.look(Open, little, secs(91)), None);
 }
@@ -52,9 +52,9 @@ fn a_restart_is_downtime_since_the_last_mark() {
 #[test]
 fn the_connection_limit_counts_as_reached_until_connections_were_free_for_a_second() {
     let mut clocks = Availability::new(None);
-    let mut look = |said, millis| {
+    let mut look = |intake, millis| {
         let after = Duration::from_millis(millis);
-        let gap = clocks.look(said, START + after, after);
+        let gap = clocks.look(intake, START + after, after);
         (gap, clocks.intake(), clocks.last_open())
     };
     assert_eq!(look(Open, 0), (None, Open, START));
@@ -62,7 +62,7 @@ fn the_connection_limit_counts_as_reached_until_connections_were_free_for_a_seco
     assert_eq!(look(Open, 1_999), (None, Full, START));
     let free = START + secs(2);
     assert_eq!(look(Open, 2_000), (None, Open, free));
-    // One that lasts is own downtime once it is over.
+    // A long period at the connection limit is reported as downtime when it ends.
     assert_eq!(look(Full, 3_000), (None, Full, free));
     assert_eq!(look(Full, 50_000), (None, Full, free));
     assert_eq!(look(Open, 50_500), (None, Full, free));

@@ -115,7 +115,7 @@ fn a_crash_right_after_an_edit_restarts_the_schedule() {
     world.success();
     world.committed = world.state.durable();
     world.pass(hours(20));
-    // The edit is committed, what follows from it is not.
+    // The edit is committed, but the resulting state change is not.
     world.heartbeat.spec = spec(&every(hours(1)));
     world.heartbeat.version += 1;
     world.restart();

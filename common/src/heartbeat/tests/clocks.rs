@@ -11,7 +11,7 @@ fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
         let mut world = World::begin(&every(every_span), at(BEGIN));
         world.success();
         let most = every_span + MOVED_MAX.max(every_span / 2);
-        // Heard for a moment now and again.
+        // The coordinator is up for only one second between downtimes.
         while world.state.durable().unobserved.is_none() {
             world.down_for(DOWNTIME_SHORT_MAX);
             world.pass(secs(1));
@@ -21,7 +21,7 @@ fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
         }
         let silent = world.now.since(at(BEGIN));
         assert!(silent >= most - mins(1), "{every_span:?}: {silent:?}");
-        // Heard again, it counts again.
+        // Once the coordinator stays up, the next miss alerts.
         world.pass(every_span + secs(1));
         assert_eq!(world.status(), Down);
     }
@@ -44,7 +44,7 @@ fn no_incident_starts_in_the_future_after_a_clock_is_set_back() {
     world.pass(mins(1));
     world.effects.clear();
     let failed = world.now;
-    // The record of the former one keeps the time that was told: this one is looked at by itself.
+    // The earlier incident keeps its original timestamps, so exclude it from the overlap check.
     world.incidents.clear();
     world.says(Signal::Fail);
     assert_eq!(world.open().started_at, failed);

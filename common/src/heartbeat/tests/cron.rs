@@ -45,7 +45,7 @@ fn fields_are_read_as_cron_reads_them() {
             "2026-12-15T12:05Z"
         ]
     );
-    // Two fields for days: one is enough; both, where one begins with a star.
+    // Either the day of the month or the weekday must match, or both if one starts with `*`.
     assert_eq!(
         due("0 0 13 * 5", "UTC", from, 3),
         [
@@ -132,7 +132,7 @@ fn leap_days_match_only_in_leap_years() {
         due("0 0 29 2 *", "UTC", "2026-11-25T00:00:00Z", 2),
         ["2028-02-29T00:00Z", "2032-02-29T00:00Z"]
     );
-    // Only on a Tuesday, and over a year that has none.
+    // 2100 is not a leap year. The second expression also requires a Tuesday.
     assert_eq!(
         due("0 0 29 2 */1", "UTC", "2096-03-01T00:00:00Z", 1),
         ["2104-02-29T00:00Z"]
@@ -171,8 +171,11 @@ fn an_invalid_expression_gets_a_one_line_error() {
         ("* * * * 1#6", "the number after `#` `6`"),
         ("+5 * * * *", "the minute `+5`"),
     ] {
-        let said = refusal(bad);
-        assert!(said.contains(why) && !said.contains('\n'), "{bad}: {said}");
+        let error = refusal(bad);
+        assert!(
+            error.contains(why) && !error.contains('\n'),
+            "{bad}: {error}"
+        );
     }
     let zone = Cron::parse("0 0 * * *", "Europe/Nowhere").unwrap_err();
     assert_eq!(zone, InvalidSchedule::TimeZone("Europe/Nowhere".to_owned()));
@@ -203,12 +206,12 @@ fn a_window_opens_five_minutes_or_half_the_gap_before() {
     assert_eq!(early("*/4 * * * *", "2026-11-25T10:00:00Z"), mins(2));
     assert_eq!(early("* * * * *", "2026-11-25T10:00:00Z"), secs(30));
     assert_eq!(early("0,3 9 * * *", "2026-11-25T07:58:00Z"), secs(90));
-    // The gap in the night of the change is ten minutes, though clocks show more.
+    // Across the DST change the gap is still ten minutes, although local times differ by more.
     assert_eq!(early("*/10 * * * *", "2026-03-29T00:55:00Z"), mins(5));
     assert_eq!(early("58 1 * * *", "2026-03-29T00:55:00Z"), mins(5));
 }
 
-/// What `cronexpr` says, which knows the same expressions; its `L` is off in December.
+/// The next due time according to `cronexpr`, an independent parser. Its `L` is wrong in December.
 fn oracle(expression: &str, after: Time) -> Option<Time> {
     let crontab = cronexpr::parse_crontab(&format!("{expression} UTC")).unwrap();
     let after = jiff::Timestamp::from_millisecond(after.as_millis()).unwrap();
@@ -216,7 +219,8 @@ fn oracle(expression: &str, after: Time) -> Option<Time> {
     Some(Time::from_millis(next.timestamp().as_millisecond()))
 }
 
-/// A step from a value on is left out for weekdays, whose end readers of cron see differently.
+/// Generates a field. `N/step` is omitted for weekdays, because parsers disagree on where that
+/// range ends.
 fn field(min: u8, max: u8) -> impl Strategy<Value = String> {
     let value = min..=max;
     prop_oneof![
@@ -242,7 +246,8 @@ proptest! {
     ) {
         let expression = format!("{minute} {hour} {day} {month} {weekday}");
         let after = Time::from_secs(after);
-        // Both begin with what follows the settled minute; the window is ours alone.
+        // Both search from the next minute, but only our parser skips a time whose early window has
+        // already opened.
         if let Ok(cron) = Cron::parse(&expression, "UTC") {
             let theirs = oracle(&expression, after);
             let ours = cron.expected_after(after).map(|expected| expected.at);
@@ -266,7 +271,7 @@ proptest! {
 #[test]
 fn an_oversized_step_matches_only_the_first_value() {
     let from = "2026-11-25T10:30:00Z";
-    for (given, same) in [
+    for (input, same) in [
         ("*/60 * * * *", "0 * * * *"),
         ("*/90 * * * *", "0 * * * *"),
         ("*/1440 * * * *", "0 * * * *"),
@@ -277,9 +282,9 @@ fn an_oversized_step_matches_only_the_first_value() {
         ("0 2 1 * ?", "0 2 1 * *"),
     ] {
         assert_eq!(
-            due(given, "UTC", from, 3),
+            due(input, "UTC", from, 3),
             due(same, "UTC", from, 3),
-            "{given}"
+            "{input}"
         );
     }
     assert_eq!(
@@ -288,7 +293,7 @@ fn an_oversized_step_matches_only_the_first_value() {
     );
 }
 
-/// Why an expression is refused, and how it is written here.
+/// Returns why an expression is rejected, and the suggested flags.
 fn explained(expression: &str) -> (String, String) {
     match Cron::parse(expression, "UTC").unwrap_err() {
         InvalidSchedule::Expression {
@@ -358,7 +363,7 @@ fn a_crontab_line_is_split_into_its_schedule_and_extra_parts() {
 fn seconds_and_year_fields_are_identified() {
     let seconds = "it has 6 fields instead of 5: the first field is seconds";
     let years = "it has 6 fields instead of 5: the last field is the year";
-    for (given, why, flags) in [
+    for (input, why, flags) in [
         ("0 0 12 ? * MON-FRI", seconds, "--cron '0 12 * * MON-FRI'"),
         ("0 30 2 * * *", seconds, "--cron '30 2 * * *'"),
         ("0 10 * * ? *", years, "--cron '0 10 * * *'"),
@@ -370,9 +375,9 @@ fn seconds_and_year_fields_are_identified() {
         ),
     ] {
         assert_eq!(
-            explained(given),
+            explained(input),
             (why.to_owned(), flags.to_owned()),
-            "{given}"
+            "{input}"
         );
     }
 }
@@ -381,7 +386,7 @@ fn seconds_and_year_fields_are_identified() {
 fn six_ambiguous_fields_get_two_suggestions() {
     let why =
         "it has 6 fields instead of 5: either the last `*` is extra or the first field is seconds";
-    for (given, flags) in [
+    for (input, flags) in [
         ("0 2 * * * *", "--cron '0 2 * * *', or --cron '2 * * * *'"),
         ("*/10 * * * * *", "--cron '*/10 * * * *', or --every 10s"),
         (
@@ -389,15 +394,15 @@ fn six_ambiguous_fields_get_two_suggestions() {
             "--cron '0 2 * * *' --tz Asia/Tokyo, or --cron '2 * * * *' --tz Asia/Tokyo",
         ),
     ] {
-        let (cause, spelled) = explained(given);
-        assert!(cause.ends_with(why), "{given}: {cause}");
-        assert_eq!(spelled, flags, "{given}");
+        let (cause, suggestion) = explained(input);
+        assert!(cause.ends_with(why), "{input}: {cause}");
+        assert_eq!(suggestion, flags, "{input}");
     }
 }
 
 #[test]
 fn crontabs_and_foreign_syntax_are_diagnosed() {
-    for (given, why, flags) in [
+    for (input, why, flags) in [
         (
             "# every night\n0 2 * * *\n",
             "`#` starts a comment",
@@ -442,9 +447,9 @@ fn crontabs_and_foreign_syntax_are_diagnosed() {
         ),
     ] {
         assert_eq!(
-            explained(given),
+            explained(input),
             (why.to_owned(), flags.to_owned()),
-            "{given}"
+            "{input}"
         );
     }
     let (why, _) = explained(&format!("0 2 * * * /bin/job {}", "x".repeat(50)));
@@ -453,7 +458,7 @@ fn crontabs_and_foreign_syntax_are_diagnosed() {
 
 #[test]
 fn a_reversed_range_is_suggested_as_two_ranges() {
-    for (given, flags) in [
+    for (input, flags) in [
         ("0 22-6 * * *", "--cron '0 22-23,0-6 * * *'"),
         ("0 22-0 * * *", "--cron '0 22-23,0 * * *'"),
         ("0 20-6/4 * * *", "--cron '0 0,4,20 * * *'"),
@@ -462,9 +467,9 @@ fn a_reversed_range_is_suggested_as_two_ranges() {
         ("0 2 * nov-jan,6 *", "--cron '0 2 * NOV-DEC,JAN,6 *'"),
         ("0 22-6 * * * root /bin/job", "--cron '0 22-23,0-6 * * *'"),
     ] {
-        let (why, spelled) = explained(given);
-        assert_eq!(spelled, flags, "{given}");
-        assert!(why.contains("is reversed"), "{given}: {why}");
+        let (why, suggestion) = explained(input);
+        assert_eq!(suggestion, flags, "{input}");
+        assert!(why.contains("is reversed"), "{input}: {why}");
     }
 }
 

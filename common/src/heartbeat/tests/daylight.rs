@@ -7,18 +7,18 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 
 use super::*;
 
-/// What a runner does with local times that do not exist or come twice.
+/// How a job scheduler handles skipped and repeated local times.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Habit {
     /// Runs whenever the clock shows the time: twice in the repeated hour, never in the gap.
     Wall,
-    /// Runs at the first of two, never in the gap.
+    /// Runs at the first occurrence of a repeated time, and never in the gap.
     First,
-    /// Runs at the second of two, never in the gap.
+    /// Runs at the second occurrence of a repeated time, and never in the gap.
     Second,
     /// Runs at the end of the gap.
     GapEnd,
-    /// Runs as much later as the gap is long.
+    /// Delays a skipped time by the length of the gap.
     Shifted,
 }
 
@@ -30,7 +30,7 @@ const HABITS: [Habit; 5] = [
     Habit::Shifted,
 ];
 
-/// The days of a change, and one without.
+/// DST changes, and two time zones without DST.
 const CHANGES: [(&str, &str); 8] = [
     ("Europe/Berlin", "2026-03-29T00:00:00Z"),
     ("Europe/Berlin", "2026-10-25T00:00:00Z"),
@@ -66,7 +66,7 @@ fn time(stamp: Timestamp) -> Time {
     Time::from_millis(stamp.as_millisecond())
 }
 
-/// Local times that the expression names, by another reader of cron.
+/// The local times that match the expression, according to an independent cron parser.
 fn named(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTime> {
     let crontab = cronexpr::parse_crontab(&format!("{expression} UTC")).unwrap();
     let utc = |local: DateTime| TimeZone::UTC.to_timestamp(local).unwrap();
@@ -82,8 +82,8 @@ fn named(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTime> {
     }
 }
 
-/// When a runner of this habit runs the job.
-fn runs(expression: &str, zone: &str, habit: Habit, from: Time, to: Time) -> Vec<Time> {
+/// The times at which a scheduler with this behavior runs the job.
+fn runs(expression: &str, zone: &str, behavior: Habit, from: Time, to: Time) -> Vec<Time> {
     let zone = TimeZone::get(zone).unwrap();
     let (local_from, local_to) = (zone.to_datetime(stamp(from)), zone.to_datetime(stamp(to)));
     let mut times = Vec::new();
@@ -92,7 +92,7 @@ fn runs(expression: &str, zone: &str, habit: Habit, from: Time, to: Time) -> Vec
         let by = |offset: jiff::tz::Offset| time(offset.to_timestamp(local).unwrap());
         match ambiguous.offset() {
             AmbiguousOffset::Unambiguous { offset } => times.push(by(offset)),
-            AmbiguousOffset::Fold { before, after } => match habit {
+            AmbiguousOffset::Fold { before, after } => match behavior {
                 Habit::Wall => times.extend([by(before), by(after)]),
                 Habit::Second => times.push(by(after)),
                 Habit::First | Habit::GapEnd | Habit::Shifted => times.push(by(before)),
@@ -100,7 +100,7 @@ fn runs(expression: &str, zone: &str, habit: Habit, from: Time, to: Time) -> Vec
             AmbiguousOffset::Gap { before, .. } => {
                 let shifted = by(before);
                 let change = zone.preceding(stamp(shifted)).next().unwrap();
-                match habit {
+                match behavior {
                     Habit::GapEnd => times.push(time(change.timestamp())),
                     Habit::Shifted => times.push(shifted),
                     Habit::Wall | Habit::First | Habit::Second => {}
@@ -113,7 +113,7 @@ fn runs(expression: &str, zone: &str, habit: Habit, from: Time, to: Time) -> Vec
     times
 }
 
-/// A job that has pinged a day before the change.
+/// A heartbeat that was pinged 26 hours before the change.
 fn world(expression: &str, zone: &str, change: Time) -> World {
     let mut world = World::begin(&cron(expression, zone), change - hours(26));
     world.success();
@@ -125,17 +125,22 @@ fn no_scheduler_behavior_causes_a_false_alert() {
     for (zone, change) in CHANGES {
         let change = at(change);
         for expression in EXPRESSIONS {
-            for habit in HABITS {
+            for behavior in HABITS {
                 for (early, took) in [(secs(0), secs(0)), (secs(20), secs(0)), (secs(0), mins(9))] {
                     let mut world = world(expression, zone, change);
-                    for run in runs(expression, zone, habit, world.now, change + hours(28)) {
+                    for run in runs(expression, zone, behavior, world.now, change + hours(28)) {
                         world.pass_to(run - early + took);
                         world.success();
                     }
-                    let what = format!("{expression} in {zone}, {habit:?}, {early:?} {took:?}");
-                    assert!(world.incidents.is_empty(), "{what}: {:?}", world.incidents);
+                    let context =
+                        format!("{expression} in {zone}, {behavior:?}, {early:?} {took:?}");
+                    assert!(
+                        world.incidents.is_empty(),
+                        "{context}: {:?}",
+                        world.incidents
+                    );
                     let was_late = world.statuses.contains(&HeartbeatStatus::Late);
-                    assert!(took > early || !was_late, "{what}: late");
+                    assert!(took > early || !was_late, "{context}: late");
                 }
             }
         }
@@ -149,24 +154,24 @@ fn a_stopped_job_is_detected_across_dst_changes() {
         let change = at(change);
         for expression in EXPRESSIONS {
             for quarter in 0..12_u64 {
-                let dies = change - hours(1) + mins(20 * quarter) + secs(7);
+                let stops_at = change - hours(1) + mins(20 * quarter) + secs(7);
                 let mut world = world(expression, zone, change);
                 let end = change + hours(50);
                 for run in runs(expression, zone, Habit::Wall, world.now, end) {
-                    if run <= dies {
+                    if run <= stops_at {
                         world.pass_to(run);
                         world.success();
                     }
                 }
-                // A time that comes twice counts at its second moment, up to an hour later; a ping
-                // between settles all that comes twice.
+                // A repeated time is due at its second occurrence, up to an hour later. A ping
+                // between the two satisfies both.
                 let firsts = runs(expression, zone, Habit::First, world.now, end);
-                let missed = *firsts.iter().find(|run| **run > dies).unwrap();
-                let what = format!("{expression} in {zone}, dead from {dies}");
+                let missed = *firsts.iter().find(|run| **run > stops_at).unwrap();
+                let context = format!("{expression} in {zone}, dead from {stops_at}");
                 world.pass_to(missed + grace);
-                assert!(world.incidents.is_empty(), "{what}: too early");
+                assert!(world.incidents.is_empty(), "{context}: too early");
                 world.pass_to(missed + hours(1) + grace + secs(1));
-                assert_eq!(world.incidents.len(), 1, "{what}");
+                assert_eq!(world.incidents.len(), 1, "{context}");
             }
         }
     }
@@ -174,7 +179,7 @@ fn a_stopped_job_is_detected_across_dst_changes() {
 
 #[test]
 fn a_frequent_job_is_watched_through_the_repeated_hour() {
-    // 02:00 to 03:00 comes twice: from 00:00 to 01:00 UTC and from 01:00 to 02:00 UTC.
+    // 02:00 to 03:00 local time occurs twice: at 00:00 UTC and at 01:00 UTC.
     let change = at("2026-10-25T00:00:00Z");
     for (last, alarm) in [
         ("2026-10-24T23:50:00Z", "2026-10-25T01:10:00Z"),
@@ -233,7 +238,7 @@ fn a_repeated_time_accepts_a_ping_at_either_occurrence() {
 
 #[test]
 fn the_30_minute_shift_of_lord_howe_is_handled() {
-    // 01:30 to 02:00 comes twice on 5 April 2026; 02:00 to 02:30 is missing on 4 October.
+    // 01:30 to 02:00 occurs twice on 5 April 2026. 02:00 to 02:30 is skipped on 4 October.
     let begin = at("2026-04-03T14:45:00Z");
     let mut world = World::begin(&cron("45 1 * * *", "Australia/Lord_Howe"), begin);
     world.success();

@@ -41,7 +41,7 @@ fn a_deadline_fires_a_second_after_detection_with_the_detection_time() {
             read_by,
         };
         assert_eq!(deadlines.due(read_by), Some(due));
-        // A ping that was read by then holds it up; one that is read later does not.
+        // Only pings received before `read_by` can postpone the deadline, so it stays fixed.
         deadlines.look_again(id(1), read_by + secs(1));
         assert_eq!(deadlines.due(read_by + secs(1)), None);
         assert_eq!(deadlines.due(read_by + secs(2)), Some(due));

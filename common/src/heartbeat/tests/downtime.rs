@@ -5,8 +5,8 @@ use HeartbeatStatus::{Down, Late, Up};
 
 const BEGIN: &str = "2026-11-25T10:00:00Z";
 
-/// Every hour with ten minutes of grace, pinged at 10:00: the second half begins at 10:35, the
-/// deadline is 11:10.
+/// An hourly heartbeat with a 10-minute grace period, pinged at 10:00. The second half of its
+/// allowed time starts at 10:35, and its deadline is 11:10.
 fn hourly() -> World {
     let mut draft = every(hours(1));
     draft.grace = Some(mins(10));
@@ -15,7 +15,7 @@ fn hourly() -> World {
     world
 }
 
-/// At two o'clock with ten minutes of grace: the span is 01:55 to 02:10.
+/// A daily 02:00 heartbeat with a 10-minute grace period. Its window is 01:55 to 02:10.
 fn nightly() -> World {
     let mut world = World::begin(&cron("0 2 * * *", "UTC"), at("2026-11-25T02:00:00Z"));
     world.success();
@@ -27,7 +27,8 @@ fn down_from(world: &mut World, from: Time, span: Duration) {
     world.down_for(span);
 }
 
-/// The deadline that alarms of a job that stays silent; `None`: a miss is unobserved before.
+/// Returns the deadline at which an incident opens without further pings, or `None` if an
+/// unobserved miss is recorded first.
 fn alarm(mut world: World) -> Option<Time> {
     let tick = Duration::from_millis(1);
     while world.incidents.is_empty() {
@@ -46,8 +47,12 @@ fn a_short_downtime_moves_the_deadline_by_its_length_wherever_it_lies() {
         for minute in [0, 1, 20, 34, 35, 50, 59, 60, 65, 69] {
             let mut world = hourly();
             down_from(&mut world, at(BEGIN) + mins(minute), length);
-            let wanted = at(BEGIN) + mins(70) + length;
-            assert_eq!(alarm(world), Some(wanted), "{length:?} at minute {minute}");
+            let expected = at(BEGIN) + mins(70) + length;
+            assert_eq!(
+                alarm(world),
+                Some(expected),
+                "{length:?} at minute {minute}"
+            );
         }
         let mut world = hourly();
         down_from(&mut world, at(BEGIN) + mins(70), length);
@@ -70,8 +75,8 @@ fn short_downtimes_add_up_until_the_next_ping() {
     silent.pass_to(at(BEGIN) + mins(70) + secs(80));
     assert!(silent.incidents.is_empty());
     world.success();
-    let heard = world.now;
-    assert_eq!(world.state.view(heard).deadline, Some(heard + mins(70)));
+    let pinged = world.now;
+    assert_eq!(world.state.view(pinged).deadline, Some(pinged + mins(70)));
 }
 
 #[test]
@@ -106,7 +111,7 @@ fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
             let mut world = hourly();
             down_from(&mut world, at(BEGIN) + mins(minute), length);
             let to = world.now;
-            let mut heard = world.clone();
+            let mut pinged = world.clone();
             let is_excused = length >= mins(excused);
             let alarmed = alarm(world.clone());
             if !is_excused {
@@ -130,11 +135,11 @@ fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
                 None,
                 "an incident takes its place"
             );
-            // A ping makes all well.
-            heard.success();
-            assert_eq!(heard.state.durable().unobserved, None);
-            assert_eq!(heard.status(), Up);
-            assert!(heard.incidents.is_empty());
+            // A ping clears the unobserved miss.
+            pinged.success();
+            assert_eq!(pinged.state.durable().unobserved, None);
+            assert_eq!(pinged.status(), Up);
+            assert!(pinged.incidents.is_empty());
         }
     }
 }
@@ -160,12 +165,12 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
         );
         if excused {
             world.pass_to(due + mins(11));
-            let said = world.state.view(world.now);
-            assert_eq!(said.due, Some(due + hours(24)), "{from} for {length:?}");
+            let view = world.state.view(world.now);
+            assert_eq!(view.due, Some(due + hours(24)), "{from} for {length:?}");
             assert!(
-                said.reason.starts_with("pings could not be received"),
+                view.reason.starts_with("pings could not be received"),
                 "{}",
-                said.reason
+                view.reason
             );
             world.pass_to(due + hours(24) + mins(10));
             assert!(world.incidents.is_empty());
@@ -179,7 +184,7 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
 fn a_miss_before_the_downtime_still_alerts() {
     for length in [secs(5), secs(31), hours(5)] {
         let mut world = hourly();
-        // The tick of the deadline had not come yet when we went down.
+        // The coordinator goes down after the deadline, but before its tick.
         world.now = at(BEGIN) + mins(70) + secs(1);
         world.down_for(length);
         assert_eq!(world.status(), Down, "{length:?}");
@@ -222,7 +227,7 @@ fn two_downtimes_with_no_tick_between_lose_neither() {
     };
     world.now = first.to;
     world.put(Input::Downtime(first)).unwrap();
-    // The deadline passes, its tick does not come, and we are down again for long.
+    // The deadline passes without a tick, and a second long downtime follows.
     let second = Downtime {
         from: first.to + mins(30),
         to: first.to + hours(3),
@@ -266,13 +271,13 @@ fn a_clock_set_back_does_not_lengthen_the_interval() {
     world.put(Input::SetBack(hours(3))).unwrap();
     let now = world.now;
     assert_eq!(world.state.view(now).deadline, Some(now + mins(40)));
-    // A ping by the clock as it is now counts although the last one seems later.
-    let mut heard = world.clone();
-    heard.pass(mins(20));
-    heard.success();
+    // A new ping counts although its timestamp is before the previous one's.
+    let mut pinged = world.clone();
+    pinged.pass(mins(20));
+    pinged.success();
     assert_eq!(
-        heard.state.view(heard.now).deadline,
-        Some(heard.now + mins(70))
+        pinged.state.view(pinged.now).deadline,
+        Some(pinged.now + mins(70))
     );
     world.pass(mins(40));
     assert!(world.incidents.is_empty());

@@ -4,19 +4,19 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Rows of a second at most: those of one ping each, one for each kind, and of each run that may
-/// be open its end and a new beginning.
+/// The maximum number of records per second: the individual pings, one shared record per signal
+/// type, and an end and a restart for each open run.
 const ROWS_A_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
 
-/// What a ping says, of which run, and how long ago it was read.
+/// A ping's signal, run ID and age.
 type Came<'a> = (Signal, Option<&'a str>, Duration);
 
 impl World {
-    /// Pings that are stored together; the rows that are stored.
-    fn group<'a>(&mut self, came: impl IntoIterator<Item = Came<'a>>) -> Vec<Ping> {
+    /// Stores a batch of pings and returns the resulting records.
+    fn group<'a>(&mut self, incoming: impl IntoIterator<Item = Came<'a>>) -> Vec<Ping> {
         let mut group = PingGroup::default();
         let mut all = 0;
-        for (signal, rid, ago) in came {
+        for (signal, rid, ago) in incoming {
             let mut ping = ping(0, self.now - ago, signal);
             ping.rid = rid.map(Into::into);
             ping.body_size = 1;
@@ -37,19 +37,19 @@ impl World {
         rows.into_iter().map(|(row, _)| row).collect()
     }
 
-    /// So many pings that their second has no row of its own left.
+    /// Uses up the current second's quota of individual records.
     fn fill(&mut self) {
         let full = (0..STORED_A_SECOND).map(|_| now(Signal::Log));
         assert!(self.group(full).iter().all(|row| !row.shared));
     }
 
-    /// A crash now changes nothing.
+    /// Asserts that a crash at this point would not change the state.
     fn check_crash(&self) {
-        let mut again = self.clone();
-        again.restart();
-        assert_eq!(again.state.durable(), self.state.durable());
-        assert_eq!(again.state.next_wake(), self.state.next_wake());
-        assert_eq!(again.state.view(self.now), self.state.view(self.now));
+        let mut restarted = self.clone();
+        restarted.restart();
+        assert_eq!(restarted.state.durable(), self.state.durable());
+        assert_eq!(restarted.state.next_wake(), self.state.next_wake());
+        assert_eq!(restarted.state.view(self.now), self.state.view(self.now));
     }
 }
 
@@ -91,7 +91,7 @@ fn pings_above_100_per_second_share_a_record_across_batches() {
 fn the_last_ping_of_each_type_is_stored_in_order() {
     let mut world = world(&every(mins(5)));
     world.fill();
-    let said = [
+    let signals = [
         Signal::Success,
         Signal::Log,
         Signal::Exit(7),
@@ -99,10 +99,10 @@ fn the_last_ping_of_each_type_is_stored_in_order() {
         Signal::Fail,
         Signal::Log,
     ];
-    let rows = world.group(said.map(now));
+    let rows = world.group(signals.map(now));
     let rows: Vec<_> = rows.iter().map(|row| (row.signal, row.count)).collect();
-    let wanted = [(Signal::Exit(0), 2), (Signal::Fail, 2), (Signal::Log, 2)];
-    assert_eq!(rows, wanted);
+    let expected = [(Signal::Exit(0), 2), (Signal::Fail, 2), (Signal::Log, 2)];
+    assert_eq!(rows, expected);
     assert_eq!(world.status(), HeartbeatStatus::Down, "it said so last");
     world.group([Signal::Fail, Signal::Success].map(now));
     assert_eq!(world.status(), HeartbeatStatus::Up);
@@ -174,7 +174,7 @@ fn a_start_with_a_new_run_id_begins_no_run_beyond_the_limit() {
     assert_eq!((rows.len(), rows[0].count), (1, 5000));
     assert_eq!(world.state.durable().runs.len(), 1);
     assert_eq!(world.state.status_summary().last_ping, Some(world.now));
-    // One that is open begins anew, but not twice in a second.
+    // An open run can be restarted, but only once per second.
     let rows = world.group(["old", "old"].map(|rid| run(Signal::Start, rid)));
     assert_eq!(rows.iter().filter(|row| !row.shared).count(), 1);
     assert_eq!(world.state.durable().runs[0].started, world.now);
@@ -189,7 +189,7 @@ fn records_per_second_are_bounded() {
     for second in 1..=3_u64 {
         for (n, rids) in rids.chunks(20).enumerate() {
             let signal = [Signal::Start, Signal::Success, Signal::Fail][n % 3];
-            // Some were read seconds ago: that makes no room.
+            // Pings received in earlier seconds count against the same quota.
             let ago = secs(n as u64 % 4);
             world.group(rids.iter().map(|rid| (signal, Some(&**rid), ago)));
             world.check_crash();
@@ -216,7 +216,7 @@ fn a_shared_record_marks_no_run() {
     let mut pings = world.group([now(Signal::Start)]);
     world.pass(secs(1));
     world.fill();
-    // The end of the run, and others of its kind, of which some came before it.
+    // The end of the run, with other successes before and after it.
     pings.extend(world.group([run(Signal::Success, "x"), now(Signal::Success)]));
     pings.extend(world.group([now(Signal::Start), now(Signal::Success)]));
     pings.sort_by_key(|ping| std::cmp::Reverse((ping.n, ping.seq)));
@@ -227,16 +227,16 @@ fn a_shared_record_marks_no_run() {
         .zip(&pings)
         .map(took)
         .collect();
-    let wanted = [
+    let expected = [
         (true, None, false),
         (false, Some(secs(1)), false),
         (true, None, false),
         (false, None, false),
     ];
-    assert_eq!(marked, wanted);
+    assert_eq!(marked, expected);
 }
 
-/// One group of pings, and how long after it the next one comes, in milliseconds.
+/// A batch of pings, and the delay until the next batch in milliseconds.
 type Group = (Vec<(Signal, Option<u8>, u64)>, u64);
 
 fn groups() -> impl Strategy<Value = Vec<Group>> {

@@ -36,7 +36,7 @@ fn hours(n: u64) -> Duration {
     secs(3600 * n)
 }
 
-/// A time as `2026-11-25T10:00:00Z`.
+/// Parses an RFC 3339 time.
 fn at(text: &str) -> Time {
     Time::parse_rfc3339(text).unwrap()
 }
@@ -80,20 +80,20 @@ fn heartbeat(draft: &HeartbeatDraft, now: Time) -> Heartbeat {
     }
 }
 
-/// One heartbeat's state and all around it that a test needs.
+/// A heartbeat's state and its simulated environment.
 #[derive(Clone)]
 struct World {
     now: Time,
     heartbeat: Heartbeat,
     state: HeartbeatState,
     seq: u64,
-    /// Every incident as its last transition left it, in the order of opening.
+    /// Every incident as of its latest transition, oldest first.
     incidents: Vec<Incident>,
-    /// What the last step said.
+    /// The effects of the last input.
     effects: Vec<Effect>,
     statuses: Vec<HeartbeatStatus>,
     saves: usize,
-    /// What a crash leaves: what was committed last, and the pings stored since.
+    /// The last committed state. It survives a crash, as do the later pings in `log`.
     committed: Durable,
     log: Vec<Ping>,
 }
@@ -123,7 +123,7 @@ impl World {
         result
     }
 
-    /// Takes note of what was said, and checks what must always hold.
+    /// Records the effects and checks the invariants.
     fn look(&mut self) {
         let mut commits = false;
         for effect in &self.effects {
@@ -161,8 +161,8 @@ impl World {
         }
         for incident in &self.incidents {
             let numbers: Vec<u32> = incident.transitions.iter().map(|t| t.seq).collect();
-            let wanted: Vec<u32> = (1..=u32::try_from(numbers.len()).unwrap()).collect();
-            assert_eq!(numbers, wanted);
+            let expected: Vec<u32> = (1..=u32::try_from(numbers.len()).unwrap()).collect();
+            assert_eq!(numbers, expected);
             assert_eq!(incident.transitions[0].kind, TransitionKind::Opened);
             assert!(
                 incident
@@ -186,7 +186,7 @@ impl World {
         assert!(!view.reason.contains('\n'));
     }
 
-    /// Lets time pass, firing each deadline in the millisecond after it.
+    /// Advances time, firing each deadline one millisecond after it expires.
     fn pass_to(&mut self, to: Time) {
         while let Some(wake) = self.state.next_wake().filter(|wake| *wake < to) {
             self.now = self.now.max(wake + Duration::from_millis(1));
@@ -210,7 +210,7 @@ impl World {
         self.ping_read_at(self.now, signal, rid);
     }
 
-    /// A ping that was read at `at` and comes in now.
+    /// Applies a ping now that was received at `at`.
     fn ping_read_at(&mut self, at: Time, signal: Signal, rid: Option<&str>) {
         self.seq += 1;
         let mut ping = ping(self.seq, at, signal);
@@ -224,7 +224,7 @@ impl World {
         self.says(Signal::Success);
     }
 
-    /// We are down for so long; the clock stands at its end.
+    /// Simulates a coordinator downtime of `span`, and advances the clock to its end.
     fn down_for(&mut self, span: Duration) {
         let from = self.now;
         self.now = self.now + span;
@@ -245,7 +245,7 @@ impl World {
         self.put(Input::Saved(&saved)).unwrap();
     }
 
-    /// A crash: what was committed is read back, the pings stored since are put again.
+    /// Simulates a crash: reloads the committed state and replays the pings stored since.
     fn restart(&mut self) {
         let committed = self.committed.clone();
         self.state = HeartbeatState::new(&self.heartbeat, committed, epoch(), self.now);

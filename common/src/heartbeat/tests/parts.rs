@@ -12,7 +12,7 @@ fn the_bodies_of_the_last_ten_pings_are_kept() {
     let mut dropped = Vec::new();
     for seq in 1..=40_u64 {
         let mut ping = ping(seq * 3, world.now, Signal::Success);
-        // Every other one has a body, the last five none.
+        // Every second ping has a body, except for the last five.
         ping.body_kept = if seq % 2 == 0 && seq <= 35 { 100 } else { 0 };
         assert!(world.state.number(&mut ping));
         dropped.extend(world.state.body_drops(&ping));
@@ -22,8 +22,8 @@ fn the_bodies_of_the_last_ten_pings_are_kept() {
     }
     let kept: Vec<u64> = world.state.durable().bodies.iter().map(|b| b.n).collect();
     assert_eq!(kept, [32, 34]);
-    let wanted: Vec<u64> = (1..=15).map(|n| n * 2 * 3).collect();
-    assert_eq!(dropped, wanted);
+    let expected: Vec<u64> = (1..=15).map(|n| n * 2 * 3).collect();
+    assert_eq!(dropped, expected);
     world.state.body_dropped(32 * 3);
     assert_eq!(world.state.durable().bodies.len(), 1);
 }
@@ -78,7 +78,7 @@ fn the_oldest_bodies_are_evicted_at_the_size_limit() {
 #[test]
 fn marks_pair_starts_with_their_ends() {
     let begin = at("2026-11-25T10:00:00Z");
-    let said = [
+    let signals = [
         (Signal::Success, None),
         (Signal::Start, None),
         (Signal::Log, None),
@@ -90,7 +90,7 @@ fn marks_pair_starts_with_their_ends() {
         (Signal::Start, None),
         (Signal::Start, Some("b")),
     ];
-    let oldest_first = said.iter().zip(0_u64..).map(|((signal, rid), n)| Ping {
+    let oldest_first = signals.iter().zip(0_u64..).map(|((signal, rid), n)| Ping {
         rid: rid.map(Into::into),
         n,
         ..ping(n, begin + mins(n), *signal)
@@ -101,8 +101,8 @@ fn marks_pair_starts_with_their_ends() {
     marks.reverse();
     let runs: Vec<Option<Duration>> = marks.iter().map(|mark| mark.run).collect();
     let (three, one) = (Some(mins(3)), Some(mins(1)));
-    let wanted = [None, None, None, None, three, None, one];
-    assert_eq!(runs[..7], wanted);
+    let expected = [None, None, None, None, three, None, one];
+    assert_eq!(runs[..7], expected);
     assert_eq!(runs[7..], [None; 3]);
     let lost: Vec<usize> = (0..marks.len())
         .filter(|&n| marks[n].never_finished)
@@ -112,7 +112,7 @@ fn marks_pair_starts_with_their_ends() {
 
 #[test]
 fn slugs_are_url_safe() {
-    for (name, wanted) in [
+    for (name, expected) in [
         ("nightly_cleanup", "nightly-cleanup"),
         ("DB  Backup (eu)", "db-backup-eu"),
         ("a.b", "a-b"),
@@ -120,7 +120,7 @@ fn slugs_are_url_safe() {
         ("___", ""),
         ("Ünï 9", "ünï-9"),
     ] {
-        assert_eq!(slug(name), wanted);
+        assert_eq!(slug(name), expected);
     }
 }
 

@@ -8,7 +8,7 @@ use super::*;
 enum Event {
     Pass(u64),
     Ping(Signal, Option<u8>),
-    /// The same ping once more.
+    /// Replays the last ping.
     Again,
     Downtime(u64),
     Pause(bool),
@@ -111,7 +111,8 @@ fn drive(draft: &HeartbeatDraft, events: &[Event], restarts: bool) -> World {
     world
 }
 
-/// What a period owes, kept beside the machine: the newest sign of life, and what excuses.
+/// A reference model of an interval deadline: its start, its extension by short downtimes, and the
+/// downtime that may excuse a miss.
 #[derive(Clone, Copy)]
 struct Owed {
     anchor: Time,

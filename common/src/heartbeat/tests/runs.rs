@@ -5,7 +5,7 @@ use HeartbeatStatus::{Down, New, Up};
 
 const BEGIN: &str = "2026-11-25T10:00:00Z";
 
-/// A job every day that may take two hours.
+/// A daily job with a two-hour run limit.
 fn limited() -> World {
     let mut draft = every(hours(25));
     draft.max_run = Some(hours(2));
@@ -27,7 +27,7 @@ fn a_failure_opens_one_incident_immediately_and_a_success_resolves_it() {
         assert_eq!(world.state.view(world.now).reason, text);
         world.pass(mins(5));
         world.says(signal);
-        // Silence on top of it is nothing new.
+        // A missed ping during the incident adds no transition.
         world.pass(hours(100));
         assert_eq!(world.open().transitions.len(), 1);
         world.says(Signal::Exit(0));
@@ -101,7 +101,7 @@ fn a_start_satisfies_the_deadline_and_requires_an_end() {
     assert_eq!(world.state.view(world.now).reason, "running for 5h");
     world.success();
     assert_eq!(world.state.view(world.now).last_run, Some(hours(5)));
-    // Of a period, the deadline waits for the end of the run.
+    // With an interval schedule, the deadline is suspended until the run ends.
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(6));
     let mut world = World::begin(&draft, at(BEGIN));
@@ -282,9 +282,9 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
         world.run_says(Signal::Start, Some(rid));
         world.pass(mins(1));
     };
-    // By a run that takes too long, by a failure, and closed by hand.
+    // An overrun or a failure opens the incident. A success or an operator resolves it.
     for opener in [None, Some(Signal::Fail)] {
-        for by_hand in [false, true] {
+        for manually in [false, true] {
             let mut world = World::begin(&draft, at(BEGIN));
             begun(&mut world, "n1");
             if let Some(signal) = opener {
@@ -303,7 +303,7 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
                 "told while it is open"
             );
             world.restart();
-            if by_hand {
+            if manually {
                 let (by, force) = ("ada".to_owned(), true);
                 world
                     .put(Input::Action(by, ActionKind::Resolve { force }))
@@ -333,7 +333,7 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
 fn a_run_covered_by_a_resolved_incident_stays_open_without_alerting() {
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(2));
-    for is_well in [true, false] {
+    for finishes in [true, false] {
         let mut world = World::begin(&draft, at(BEGIN));
         world.says(Signal::Fail);
         assert_eq!(world.status(), Down);
@@ -345,14 +345,14 @@ fn a_run_covered_by_a_resolved_incident_stays_open_without_alerting() {
         world.restart();
         world.pass(mins(115));
         assert_eq!((world.status(), world.incidents.len()), (Up, 1));
-        if is_well {
+        if finishes {
             world.run_says(Signal::Success, Some("long"));
             let view = world.state.view(world.now);
             assert_eq!(view.last_run, Some(mins(119)));
             assert_eq!((view.never_finished, view.runs.len()), (0, 0));
             continue;
         }
-        // Nothing was heard of the job for two hours but this run, which is over its limit.
+        // The run exceeds its limit, and there has been no other ping for almost two hours.
         world.pass(mins(1) + secs(1));
         assert_eq!(world.incidents.len(), 2);
         assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
@@ -447,12 +447,12 @@ fn every_abandoned_run_is_marked_at_its_start() {
         marked
     };
     assert_eq!(given_up(&world), [1, 2, 6]);
-    // An end that comes all the same is none that is known.
+    // A late end ping does not match an abandoned run.
     world.run_says(Signal::Success, Some("r0"));
     assert_eq!(given_up(&world), [1, 2, 6]);
     world.run_says(Signal::Success, Some("r5"));
     assert_eq!(world.state.view(world.now).runs.len(), RUNS_MAX - 1);
-    // Of the pings that are not kept any more nothing is.
+    // Abandoned runs are forgotten once their start pings are no longer retained.
     world.pass(mins(1));
     for n in 0..PINGS_KEPT {
         world.run_says(Signal::Start, Some(&format!("s{n}")));
@@ -489,7 +489,7 @@ fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     world.says(Signal::Start);
     world.pass(secs(10));
     world.says(Signal::Start);
-    // Its body took longer.
+    // This ping is applied late because its body took longer to read.
     world.ping_read_at(at(BEGIN) + secs(9), Signal::Fail, None);
     assert_eq!(world.status(), Down);
     let view = world.state.view(world.now);
@@ -513,7 +513,7 @@ fn a_ping_exactly_at_its_deadline_is_on_time_even_if_applied_late() {
     let mut world = World::begin(&every(mins(5)), at(BEGIN));
     world.success();
     world.now = at(BEGIN) + mins(5) + Duration::from_millis(40);
-    // The owner puts what was read in time before the tick.
+    // The engine applies pings that were received on time before the tick.
     world.ping_read_at(at(BEGIN) + mins(5), Signal::Success, None);
     world.put(Input::Tick).unwrap();
     assert!(world.incidents.is_empty());

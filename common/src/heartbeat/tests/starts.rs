@@ -8,7 +8,7 @@ use HeartbeatStatus::{Down, Late, Up};
 
 const BEGIN: &str = "2026-11-25T02:00:00Z";
 
-/// How a job names its runs.
+/// How a job assigns run IDs.
 #[derive(Clone, Copy, Debug)]
 enum Rids {
     None,
@@ -167,7 +167,7 @@ fn the_end_of_an_overlapping_run_counts_and_so_does_the_start_after_it() {
     world.pass(mins(5));
     world.begins(Rids::Unique, 1);
     world.ends(Rids::Unique, 0);
-    // The second one began before that end.
+    // Run 1 started before run 0 ended.
     world.pass(mins(4));
     world.begins(Rids::Unique, 2);
     assert_eq!(world.state.status_summary().due, Some(world.now + mins(6)));
@@ -221,7 +221,7 @@ fn a_success_and_a_start_both_count_if_they_arrive_out_of_order() {
     world.begins(Rids::Unique, 1);
     world.pass(mins(55));
     world.begins(Rids::Unique, 2);
-    // Its body took longer.
+    // This ping is applied late because its body took longer to read.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k1"));
     let due = Some(world.now + hours(1));
     assert_eq!(world.state.status_summary().due, due, "of the start");
@@ -232,7 +232,7 @@ fn a_success_and_a_start_both_count_if_they_arrive_out_of_order() {
     world.pass(mins(11));
     world.begins(Rids::Unique, 4);
     assert_eq!(world.status(), Down, "and it was the only one");
-    // Also where it closes what is open.
+    // The same applies if the late success resolves an incident.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k3"));
     assert_eq!((world.status(), world.incidents.len()), (Up, 1));
     world.pass(mins(59));
@@ -262,7 +262,7 @@ fn an_edit_or_a_pause_restarts_the_deadline() {
     assert_eq!(world.state.status_summary().due, Some(world.now + hours(2)));
 }
 
-/// What comes to a job that only ever starts.
+/// An event for a job that only sends start pings.
 #[derive(Clone, Debug)]
 enum Event {
     Start(u64),
@@ -277,9 +277,9 @@ proptest! {
         rids in (0..3_usize).prop_map(|n| RIDS[n]),
         events in prop::collection::vec(
             prop_oneof![
-                // By thousandths of the allowance.
+                // The delay, in thousandths of the allowed time.
                 10 => (0..=1_000_u64).prop_map(Event::Start),
-                // So many that all of them together do not count as a long one.
+                // Short enough that their sum does not count as a long downtime.
                 1 => (1..=4_000_u64).prop_map(Event::ShortDowntime),
                 1 => Just(Event::Restart),
             ],
@@ -289,7 +289,7 @@ proptest! {
         let (mut draft, gap) = match kind {
             0 => (every(mins(40)), mins(40)),
             1 => (cron("*/15 * * * *", "Europe/Berlin"), mins(15) + mins(5)),
-            // A ping settles up to five minutes early; one day has 25 hours.
+            // A ping counts up to five minutes early, and the day of the DST change has 25 hours.
             _ => (cron("30 2 * * *", "Europe/Berlin"), hours(25) + mins(5)),
         };
         draft.grace = Some(mins(grace));
@@ -322,7 +322,7 @@ proptest! {
         runs in prop::collection::vec((0..=240_u64, 0..=200_u64), 2..30),
         downtimes in prop::collection::vec((1..2_000_u64, 1..40_u64), 0..8),
     ) {
-        // Every 25 hours; begins between 20 and 24 hours after the one before, and takes less.
+        // The interval is 25 hours. Runs start 20 to 24 hours apart and take at most 200 minutes.
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
         let mut said = vec![(at(BEGIN), None)];
         let mut begins = at(BEGIN);
@@ -354,7 +354,7 @@ proptest! {
     }
 }
 
-/// The next downtime in which we cannot hear, so many minutes after another.
+/// Returns the next coordinator downtime, from a delay after `after` and a length in minutes.
 fn next(downtimes: &mut impl Iterator<Item = (u64, u64)>, after: Time) -> (Time, Time) {
     match downtimes.next() {
         Some((later, length)) => (after + mins(later), after + mins(later + length)),

@@ -29,7 +29,7 @@ fn sketch(spans: &[u64]) -> Sketch {
     sketch
 }
 
-/// From a microsecond to hours, each magnitude as often as the next.
+/// Durations in microseconds, distributed evenly over orders of magnitude up to 2^39.
 fn spans() -> impl Strategy<Value = Vec<u64>> {
     let span = (0_u32..40, any::<u64>()).prop_map(|(bits, any)| any % (1_u64 << bits));
     prop::collection::vec(span, 1..300)
@@ -117,7 +117,7 @@ fn a_span_has_about_a_hundred_points() {
         let whole = SteppedSpan::last(length, now.floor(days(1)));
         assert_eq!(whole.points().count(), count);
     }
-    // A day that only summaries are left of has no finer points than these.
+    // A day whose raw results have expired has only hourly points.
     let past = span(days(20), days(1));
     assert_eq!((past.step, past.points().count()), (HOUR, 25));
     assert!(past.results_from > past.to);

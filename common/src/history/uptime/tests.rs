@@ -53,7 +53,7 @@ fn incident(scope: Scope, number: u64, started: Time, now: Time) -> Incident {
     )
 }
 
-/// The outages of an incident, in seconds since the begin.
+/// The outages of an incident, in seconds since `BEGIN`.
 fn spans(incident: &Incident) -> Vec<(i64, Option<i64>)> {
     let second = |time: Time| (time.as_millis() - at(0).as_millis()) / 1000;
     let outages = outages(incident).into_iter();
@@ -211,19 +211,19 @@ fn paused_monitors_are_marked_only_once() {
     assert_eq!(mark(&all, 190), (1, 1));
 }
 
-/// What happens to a monitor and its coordinator.
+/// An event that affects a monitor or its coordinator.
 #[derive(Clone, Debug)]
 enum Event {
-    /// All stays as it is for so many seconds.
+    /// Advances time by this many seconds.
     Pass(u64),
-    /// It cannot be judged, or can be again.
+    /// Sets whether the monitor can be evaluated.
     Judge(bool),
-    /// It goes down so many seconds before that is known: in all regions, or in one.
+    /// Opens a global (`true`) or regional incident that started this many seconds ago.
     Open(bool, u64),
     /// The incident widens or narrows.
     Rescope(u64),
     Close(u64),
-    /// The coordinator is away, and then waits for its agents.
+    /// The seconds that the coordinator is down, and the seconds that it then waits for its agents.
     Restart(u64, u64),
     Window(WindowEvent),
 }
@@ -241,29 +241,29 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// Both accounts of the same events.
+/// The uptime log and the reference model, driven by the same events.
 #[derive(Default)]
 struct World {
     log: UptimeLog,
     windows: Windows,
     stored: Vec<Mark>,
     incidents: IncidentLog,
-    /// Those that are over and still in the state.
+    /// Resolved incidents that are still in the state store.
     closed: Vec<Incident>,
     now: u64,
     judged: bool,
     unjudged_since: u64,
-    /// How often the coordinator has started, and from when on it marks.
+    /// The number of coordinator restarts.
     starts: u32,
     marks_from: u64,
     marked_minute: Option<u64>,
 
-    /// When a mark was made, and in which life of the coordinator.
+    /// The time of each mark, and the value of `starts` at that time.
     marks: Vec<(u64, u32)>,
-    /// The spells in which it could not be judged, the last one perhaps without an end.
+    /// The periods in which the monitor could not be evaluated. The last one may be open.
     spells: Vec<(u64, Option<u64>)>,
     down: Vec<(u64, Option<u64>)>,
-    /// Before this nothing changes any more.
+    /// No event is backdated to before this second.
     settled: u64,
 }
 
@@ -295,7 +295,7 @@ impl World {
         }
     }
 
-    /// A second passes in which the coordinator runs.
+    /// Simulates one second with the coordinator running.
     fn second(&mut self) {
         let minute = Self::minute(self.now);
         if self.now >= self.marks_from && self.marked_minute != Some(minute) {
@@ -304,7 +304,7 @@ impl World {
             let (now, all) = (self.at(self.now), HashMap::from([(ID, self.standing())]));
             let marks = self.log.marks(&all, now);
             for mark in &marks {
-                // What lasted is replaced when it ends.
+                // An open-ended mark is replaced when it ends.
                 self.stored
                     .retain(|one| one.what != mark.what || one.to.is_some());
                 self.stored.push(*mark);
@@ -322,7 +322,7 @@ impl World {
     }
 
     fn apply(&mut self, event: &Event) {
-        // When something began that is known now.
+        // The start time of a change that is detected now.
         let since = |world: &Self, ago: u64| world.now.saturating_sub(ago).max(world.settled);
         let now = self.at(self.now);
         match *event {
@@ -376,21 +376,21 @@ impl World {
                 self.closed.push(closed);
             }
             Event::Open(..) | Event::Rescope(_) | Event::Close(_) => {}
-            Event::Restart(away, waits) => self.restart(away, waits),
+            Event::Restart(downtime, waits) => self.restart(downtime, waits),
             Event::Window(event) => self.windows.apply(event, self.now),
         }
     }
 
-    fn restart(&mut self, away: u64, waits: u64) {
-        self.windows.pass(self.now..self.now + away);
+    fn restart(&mut self, downtime: u64, waits: u64) {
+        self.windows.pass(self.now..self.now + downtime);
         self.windows.restart();
-        self.now += away;
+        self.now += downtime;
         self.starts += 1;
         self.marks_from = self.now + waits;
         self.marked_minute = None;
         self.log = UptimeLog::default();
         self.stored.iter().for_each(|mark| self.log.take(mark));
-        // Some have left the state by now.
+        // Half of the resolved incidents have been removed from the state store.
         let left = self.closed.len() / 2;
         for incident in self.closed.drain(..left) {
             let outages = outages(&incident);
@@ -400,19 +400,19 @@ impl World {
         let log = &mut self.log;
         self.closed.iter().for_each(|closed| log.incident(closed));
         self.known();
-        // Nobody has said how it stands.
+        // No agent has reported yet.
         self.judge(false);
     }
 
-    /// The seconds that count as observed, by the words of the module.
+    /// The seconds that count as observed according to the specification.
     fn observed(&self) -> Vec<u64> {
         let minutes: BTreeSet<u64> = self.marks.iter().map(|(at, _)| Self::minute(*at)).collect();
-        let told = self.told_apart().into_iter();
-        let unjudged: Vec<_> = told.map(|one| self.unjudged(one)).collect();
+        let merged = self.told_apart().into_iter();
+        let unjudged: Vec<_> = merged.map(|one| self.unjudged(one)).collect();
         let is_observed = |second: &u64| {
             minutes.contains(&Self::minute(*second))
                 && !self.windows.covered.contains(second)
-                && !unjudged.iter().any(|spell| spell.contains(second))
+                && !unjudged.iter().any(|period| period.contains(second))
         };
         (0..self.now).filter(is_observed).collect()
     }
@@ -422,24 +422,24 @@ impl World {
         self.marks.iter().any(|(at, _)| (from..to).contains(at))
     }
 
-    /// The spells as marks tell them apart: what was judged for a moment between two is not seen.
+    /// The unevaluated periods, merged where no mark falls in the gap between two.
     fn told_apart(&self) -> Vec<(u64, Option<u64>)> {
-        let mut told: Vec<(u64, Option<u64>)> = Vec::new();
+        let mut merged: Vec<(u64, Option<u64>)> = Vec::new();
         for &(from, to) in &self.spells {
-            match told.last_mut() {
+            match merged.last_mut() {
                 Some(last)
                     if self.has_mark(last.0, last.1)
                         && !self.has_mark(last.1.unwrap(), Some(from)) =>
                 {
                     last.1 = to;
                 }
-                _ => told.push((from, to)),
+                _ => merged.push((from, to)),
             }
         }
-        told
+        merged
     }
 
-    /// The part of a spell that marks have seen.
+    /// The part of an unevaluated period that marks recorded.
     fn unjudged(&self, (from, to): (u64, Option<u64>)) -> std::ops::Range<u64> {
         let Some(to) = to else { return from..self.now };
         let mut met = self.marks.iter().rev();
@@ -448,7 +448,7 @@ impl World {
         };
         let next = self.marks.iter().find(|(at, _)| *at >= to).copied();
         let next = next.unwrap_or((self.now, self.starts));
-        // A start does not know when the last mark before it was.
+        // After a restart, the time of the previous mark is unknown.
         from..if next.1 == last.1 { last.0 } else { next.0 }
     }
 

@@ -266,8 +266,8 @@ mod tests {
         let date = "Sun, 01 Mar 2026 10:01:30 GMT";
         assert_eq!(asked(date), Some(Duration::from_secs(90)));
         assert_eq!(asked("Sun, 01 Mar 2026 09:00:00 GMT"), Some(Duration::ZERO));
-        for odd in ["", "soon", "-1", "1.5"] {
-            assert_eq!(asked(odd), None, "{odd}");
+        for invalid in ["", "soon", "-1", "1.5"] {
+            assert_eq!(asked(invalid), None, "{invalid}");
         }
     }
 

@@ -21,7 +21,7 @@ fn subject(n: u8) -> RowSubject {
     RowSubject::Incident(IncidentId::from_bytes([n; 16]))
 }
 
-/// A row as `plan` makes it, with a fallback to `B` when it goes to `A`.
+/// An outbox entry as `plan` creates it. Entries for `A` have `B` as their fallback.
 fn row(id: u64, incident: u8, seq: u32, channel: u8, event: &str) -> Row {
     let (subject, to) = (subject(incident), channel_id(channel));
     let key = notification_key(Epoch::default(), &subject, seq, to, Purpose::Notice, 0);
@@ -41,7 +41,7 @@ fn resolved(id: u64, incident: u8, channel: u8) -> Row {
     row(id, incident, 2, channel, "incident.resolved")
 }
 
-/// A machine, its time and what it left in the store.
+/// The delivery state machine with a simulated clock and store.
 struct Desk {
     machine: Delivery,
     now: Time,
@@ -49,7 +49,7 @@ struct Desk {
     stored: BTreeMap<u64, Row>,
     log: BTreeMap<u64, Row>,
     reports: Vec<Report>,
-    /// Steps whose owners were asked.
+    /// Escalation steps that were dispatched to their owners.
     asked: Vec<Row>,
     digests: Vec<Vec<u64>>,
     random: u64,
@@ -70,7 +70,7 @@ impl Desk {
         }
     }
 
-    /// Commits the changes; returns what is to be tried.
+    /// Applies an input, commits the changes and returns the entries to attempt.
     fn on(&mut self, input: Input) -> Vec<Row> {
         let next = &mut self.next_id;
         let mut ids = || {
@@ -128,13 +128,13 @@ impl Desk {
         ids(self.on(Input::Tick))
     }
 
-    /// The wall clock is set forward by so many seconds; back, where negative.
+    /// Moves the wall clock forward, or back if `by_seconds` is negative.
     fn set_clock(&mut self, by_seconds: i64) {
         self.now = self.now.moved(by_seconds * 1000);
         self.on(Input::ClockSet(by_seconds * 1000));
     }
 
-    /// A new process over the same store.
+    /// Simulates a restart with the same store.
     fn restart(&mut self) -> Vec<u64> {
         self.machine = Delivery::new(Limits::default());
         let rows = self.stored.values().cloned().collect();
@@ -147,7 +147,6 @@ impl Desk {
     }
 }
 
-/// An answer that ends the attempts.
 fn refused_for_good() -> Answer {
     Answer::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
@@ -158,69 +157,72 @@ fn ids(rows: Vec<Row>) -> Vec<u64> {
 
 /// No attempt.
 const NONE: [u64; 0] = [];
-/// The first copy that a desk makes.
+/// The ID of the first fallback copy that a fixture creates.
 const COPY: u64 = 1_001;
 
 #[test]
 fn a_new_entry_is_attempted_immediately_and_settled_on_delivery() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.add(vec![opened(1, 1, A)]), [1]);
-    assert_eq!(desk.deliver(1), NONE);
-    assert_eq!(desk.state(1), &RowState::Sent(START));
-    assert!(desk.stored.is_empty());
-    assert_eq!(desk.machine.next_wake(), None);
+    let mut fixture = Desk::new();
+    assert_eq!(fixture.add(vec![opened(1, 1, A)]), [1]);
+    assert_eq!(fixture.deliver(1), NONE);
+    assert_eq!(fixture.state(1), &RowState::Sent(START));
+    assert!(fixture.stored.is_empty());
+    assert_eq!(fixture.machine.next_wake(), None);
 }
 
 #[test]
 fn up_waits_for_down() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.add(vec![opened(1, 1, B), resolved(2, 1, B)]), [1]);
-    assert_eq!(desk.fail(1), NONE);
-    assert_eq!(desk.wait(10), [1]);
-    assert_eq!(desk.deliver(1), [2]);
+    let mut fixture = Desk::new();
+    assert_eq!(fixture.add(vec![opened(1, 1, B), resolved(2, 1, B)]), [1]);
+    assert_eq!(fixture.fail(1), NONE);
+    assert_eq!(fixture.wait(10), [1]);
+    assert_eq!(fixture.deliver(1), [2]);
 }
 
 #[test]
 fn another_incident_and_another_channel_do_not_wait() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let rows = vec![
         opened(1, 1, B),
         resolved(2, 1, B),
         opened(3, 2, B),
         opened(4, 1, A),
     ];
-    let mut tried = desk.add(rows);
+    let mut tried = fixture.add(rows);
     tried.sort_unstable();
     assert_eq!(tried, [1, 3, 4]);
 }
 
 #[test]
 fn a_failing_channel_gets_one_attempt_at_a_time() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.add(vec![opened(1, 1, B)]), [1]);
-    desk.fail(1);
-    assert_eq!(desk.add(vec![opened(2, 2, B), opened(3, 3, B)]), [2]);
-    assert_eq!(desk.fail(2), [3]);
+    let mut fixture = Desk::new();
+    assert_eq!(fixture.add(vec![opened(1, 1, B)]), [1]);
+    fixture.fail(1);
+    assert_eq!(fixture.add(vec![opened(2, 2, B), opened(3, 3, B)]), [2]);
+    assert_eq!(fixture.fail(2), [3]);
 }
 
 #[test]
 fn a_recovered_channel_receives_all_pending_entries() {
-    let mut desk = Desk::new();
-    desk.random = u64::MAX;
-    desk.add(vec![opened(1, 1, B), opened(2, 2, B)]);
+    let mut fixture = Desk::new();
+    fixture.random = u64::MAX;
+    fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     for row in [1, 2] {
-        desk.fail(row);
+        fixture.fail(row);
     }
-    // Row 1 fails until it has long to wait, then row 2 gets through.
+    // Entry 1 fails until its backoff is long. Then entry 2 is delivered.
     let mut tried = Vec::new();
-    while tried != [2] || desk.stored[&1].attempts < 8 {
-        tried = tried.into_iter().flat_map(|row| desk.fail(row)).collect();
+    while tried != [2] || fixture.stored[&1].attempts < 8 {
+        tried = tried
+            .into_iter()
+            .flat_map(|row| fixture.fail(row))
+            .collect();
         if tried.is_empty() {
-            tried = desk.wait(1);
+            tried = fixture.wait(1);
         }
     }
-    desk.deliver(2);
-    let waited = (0..6).find(|_| desk.wait(1) == [1]);
+    fixture.deliver(2);
+    let waited = (0..6).find(|_| fixture.wait(1) == [1]);
     assert!(
         waited.is_some(),
         "tried as soon as the shortest wait allows"
@@ -229,162 +231,170 @@ fn a_recovered_channel_receives_all_pending_entries() {
 
 #[test]
 fn a_retry_after_holds_back_the_whole_channel() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    desk.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
-    assert_eq!(desk.add(vec![opened(2, 2, B)]), NONE);
-    assert_eq!(desk.wait(59), NONE);
-    let tried = desk.wait(1);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
+    assert_eq!(fixture.add(vec![opened(2, 2, B)]), NONE);
+    assert_eq!(fixture.wait(59), NONE);
+    let tried = fixture.wait(1);
     assert_eq!(tried.len(), 1);
 }
 
 #[test]
 fn a_concurrent_delivery_does_not_end_a_retry_after_pause() {
-    let mut desk = Desk::new();
-    assert_eq!(desk.add(vec![opened(1, 1, B), opened(2, 2, B)]), [1, 2]);
-    desk.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
-    assert_eq!(desk.deliver(2), NONE);
-    assert_eq!(desk.add(vec![opened(3, 3, B)]), NONE);
-    assert_eq!(desk.wait(59), NONE);
-    let mut tried = desk.wait(1);
+    let mut fixture = Desk::new();
+    assert_eq!(fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]), [1, 2]);
+    fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
+    assert_eq!(fixture.deliver(2), NONE);
+    assert_eq!(fixture.add(vec![opened(3, 3, B)]), NONE);
+    assert_eq!(fixture.wait(59), NONE);
+    let mut tried = fixture.wait(1);
     tried.sort_unstable();
     assert_eq!(tried, [1, 3]);
 }
 
 #[test]
 fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.finish(1, refused_for_good()), [COPY]);
-    assert_eq!(desk.state(1), &RowState::Dead("no such mailbox".to_owned()));
-    assert!(matches!(desk.reports[..], [Report::Failing { .. }]));
-    let copy = desk.stored[&COPY].clone();
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.finish(1, refused_for_good()), [COPY]);
+    assert_eq!(
+        fixture.state(1),
+        &RowState::Dead("no such mailbox".to_owned())
+    );
+    assert!(matches!(fixture.reports[..], [Report::Failing { .. }]));
+    let copy = fixture.stored[&COPY].clone();
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(copy.body, "incident.opened 1");
-    assert_ne!(copy.key, desk.log[&1].key);
+    assert_ne!(copy.key, fixture.log[&1].key);
 }
 
 #[test]
 fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.finish(1, Answer::of_status(422, None)), [COPY]);
-    desk.deliver(COPY);
-    while desk.now.since(START) < EXPIRY - RETRY_MAX {
-        assert_eq!(desk.state(1), &RowState::Pending);
-        desk.wait(60)
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.finish(1, Answer::of_status(422, None)), [COPY]);
+    fixture.deliver(COPY);
+    while fixture.now.since(START) < EXPIRY - RETRY_MAX {
+        assert_eq!(fixture.state(1), &RowState::Pending);
+        fixture
+            .wait(60)
             .into_iter()
-            .for_each(|row| drop(desk.finish(row, Answer::of_status(400, None))));
+            .for_each(|row| drop(fixture.finish(row, Answer::of_status(400, None))));
     }
-    while desk.wait(60) != [1] {}
-    desk.deliver(1);
-    assert!(matches!(desk.state(1), RowState::Sent(_)));
+    while fixture.wait(60) != [1] {}
+    fixture.deliver(1);
+    assert!(matches!(fixture.state(1), RowState::Sent(_)));
 }
 
 #[test]
 fn the_fallback_gets_a_copy_after_three_failures_and_retries_continue() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.fail(1), NONE);
-    assert_eq!(desk.wait(10), [1]);
-    assert_eq!(desk.fail(1), NONE);
-    assert_eq!(desk.wait(20), [1]);
-    assert_eq!(desk.fail(1), [COPY]);
-    assert_eq!(desk.wait(40), [1]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.fail(1), NONE);
+    assert_eq!(fixture.wait(10), [1]);
+    assert_eq!(fixture.fail(1), NONE);
+    assert_eq!(fixture.wait(20), [1]);
+    assert_eq!(fixture.fail(1), [COPY]);
+    assert_eq!(fixture.wait(40), [1]);
 }
 
 #[test]
 fn the_fallback_gets_a_copy_after_two_minutes_without_delivery() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.wait(119), NONE);
-    assert_eq!(desk.wait(1), [COPY]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.wait(119), NONE);
+    assert_eq!(fixture.wait(1), [COPY]);
 }
 
 #[test]
 fn a_fallback_that_received_the_opening_receives_the_resolution() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    desk.wait(120);
-    desk.deliver(COPY);
-    desk.deliver(1);
-    assert_eq!(desk.stored.keys().copied().collect::<Vec<_>>(), [COPY]);
-    desk.restart();
-    let mut tried = desk.add(vec![resolved(2, 1, A)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    fixture.wait(120);
+    fixture.deliver(COPY);
+    fixture.deliver(1);
+    assert_eq!(fixture.stored.keys().copied().collect::<Vec<_>>(), [COPY]);
+    fixture.restart();
+    let mut tried = fixture.add(vec![resolved(2, 1, A)]);
     tried.sort_unstable();
     assert_eq!(tried, [2, COPY + 1]);
-    desk.deliver(2);
-    desk.deliver(COPY + 1);
-    assert!(desk.stored.is_empty(), "all is forgotten with the end");
+    fixture.deliver(2);
+    fixture.deliver(COPY + 1);
+    assert!(fixture.stored.is_empty(), "all is forgotten with the end");
 }
 
 #[test]
 fn entries_behind_a_copied_entry_are_copied_too() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A), resolved(2, 1, A)]);
-    assert_eq!(desk.finish(1, refused_for_good()), [2, COPY]);
-    assert_eq!(desk.deliver(COPY), [COPY + 1]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A), resolved(2, 1, A)]);
+    assert_eq!(fixture.finish(1, refused_for_good()), [2, COPY]);
+    assert_eq!(fixture.deliver(COPY), [COPY + 1]);
 }
 
 #[test]
 fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(9, 9, B)]);
-    desk.finish(9, Answer::of_status(503, Some(Duration::from_secs(600))));
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.wait(120), NONE, "the fallback asked to be left alone");
-    desk.deliver(1);
-    let key = desk.log[&1].key.clone();
-    assert_eq!(desk.state(COPY), &RowState::Superseded(key));
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(9, 9, B)]);
+    fixture.finish(9, Answer::of_status(503, Some(Duration::from_secs(600))));
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(
+        fixture.wait(120),
+        NONE,
+        "the fallback asked to be left alone"
+    );
+    fixture.deliver(1);
+    let key = fixture.log[&1].key.clone();
+    assert_eq!(fixture.state(COPY), &RowState::Superseded(key));
 }
 
 #[test]
 fn a_copy_that_was_tried_is_never_superseded() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.wait(120), [COPY]);
-    desk.fail(COPY);
-    desk.deliver(1);
-    assert_eq!(desk.state(COPY), &RowState::Pending);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.wait(120), [COPY]);
+    fixture.fail(COPY);
+    fixture.deliver(1);
+    assert_eq!(fixture.state(COPY), &RowState::Pending);
 }
 
 #[test]
 fn a_copy_is_not_copied_again() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    desk.finish(1, refused_for_good());
-    assert_eq!(desk.finish(COPY, refused_for_good()), NONE);
-    assert!(desk.stored.is_empty());
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    fixture.finish(1, refused_for_good());
+    assert_eq!(fixture.finish(COPY, refused_for_good()), NONE);
+    assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn two_channels_with_one_fallback_give_it_one_copy() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let mut other = opened(2, 1, 3);
     other.fallback = Some(channel_id(B));
-    desk.add(vec![opened(1, 1, A), other]);
-    assert_eq!(desk.finish(1, refused_for_good()), [COPY]);
-    assert_eq!(desk.finish(2, refused_for_good()), NONE);
+    fixture.add(vec![opened(1, 1, A), other]);
+    assert_eq!(fixture.finish(1, refused_for_good()), [COPY]);
+    assert_eq!(fixture.finish(2, refused_for_good()), NONE);
 }
 
 #[test]
 fn a_configuration_error_is_retried_for_five_minutes() {
     let wrong_password = Failure::new(FailureKind::Doubtful, "wrong password");
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
     let mut tries = 0;
-    while desk.state(1) == &RowState::Pending {
-        desk.finish(1, Answer::Failed(wrong_password.clone()));
+    while fixture.state(1) == &RowState::Pending {
+        fixture.finish(1, Answer::Failed(wrong_password.clone()));
         tries += 1;
-        let wake = desk.machine.next_wake().unwrap_or(desk.now);
-        desk.wait(wake.since(desk.now).as_secs() + 1);
+        let wake = fixture.machine.next_wake().unwrap_or(fixture.now);
+        fixture.wait(wake.since(fixture.now).as_secs() + 1);
     }
     assert!(tries > 3, "{tries}");
-    let RowState::Dead(reason) = desk.state(1) else {
-        panic!("{:?}", desk.state(1));
+    let RowState::Dead(reason) = fixture.state(1) else {
+        panic!("{:?}", fixture.state(1));
     };
     assert_eq!(reason, "wrong password");
-    let lasted = desk.now.since(START);
+    let lasted = fixture.now.since(START);
     assert!(
         lasted >= DOUBT && lasted < DOUBT + Duration::from_secs(20),
         "{lasted:?}"
@@ -393,33 +403,34 @@ fn a_configuration_error_is_retried_for_five_minutes() {
 
 #[test]
 fn a_gone_endpoint_disables_the_channel() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    assert_eq!(desk.finish(1, Answer::of_status(410, None)), [COPY]);
-    assert!(matches!(desk.reports[0], Report::Disable { .. }));
-    assert!(matches!(desk.state(1), RowState::Dead(_)));
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    assert_eq!(fixture.finish(1, Answer::of_status(410, None)), [COPY]);
+    assert!(matches!(fixture.reports[0], Report::Disable { .. }));
+    assert!(matches!(fixture.state(1), RowState::Dead(_)));
 }
 
 #[test]
 fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
     let answer = Answer::Withheld("the channel is off".to_owned());
-    assert_eq!(desk.finish(1, answer), [COPY]);
+    assert_eq!(fixture.finish(1, answer), [COPY]);
     let reason = RowState::Suppressed("the channel is off".to_owned());
-    assert_eq!(desk.state(1), &reason);
+    assert_eq!(fixture.state(1), &reason);
 }
 
 #[test]
 fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    desk.fail(1);
-    while desk.now.since(START) < FAILING_AFTER {
-        assert_eq!(desk.reports, []);
-        desk.wait(1)
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    fixture.fail(1);
+    while fixture.now.since(START) < FAILING_AFTER {
+        assert_eq!(fixture.reports, []);
+        fixture
+            .wait(1)
             .into_iter()
-            .for_each(|row| drop(desk.fail(row)));
+            .for_each(|row| drop(fixture.fail(row)));
     }
     let channel = channel_id(B);
     let error = "HTTP 503".to_owned();
@@ -429,121 +440,127 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
         since,
         error,
     };
-    assert_eq!(desk.reports, std::slice::from_ref(&failing));
-    while desk.wait(60).is_empty() {}
-    desk.deliver(1);
-    assert_eq!(desk.reports, [failing, Report::Working { channel }]);
+    assert_eq!(fixture.reports, std::slice::from_ref(&failing));
+    while fixture.wait(60).is_empty() {}
+    fixture.deliver(1);
+    assert_eq!(fixture.reports, [failing, Report::Working { channel }]);
 }
 
 #[test]
 fn saving_a_channel_retries_it_immediately() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    desk.finish(1, Answer::of_status(503, Some(Duration::from_secs(3_000))));
-    assert_eq!(desk.wait(60), NONE);
-    assert_eq!(ids(desk.on(Input::ChannelSaved(channel_id(B)))), [1]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    fixture.finish(1, Answer::of_status(503, Some(Duration::from_secs(3_000))));
+    assert_eq!(fixture.wait(60), NONE);
+    assert_eq!(ids(fixture.on(Input::ChannelSaved(channel_id(B)))), [1]);
 }
 
 #[test]
 fn an_entry_expires_after_a_day() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    desk.fail(1);
-    while desk.state(1) == &RowState::Pending {
-        assert!(desk.now.since(START) <= EXPIRY);
-        let wake = desk.machine.next_wake().unwrap();
-        desk.now = desk.now.max(wake);
-        desk.wait(0)
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    fixture.fail(1);
+    while fixture.state(1) == &RowState::Pending {
+        assert!(fixture.now.since(START) <= EXPIRY);
+        let wake = fixture.machine.next_wake().unwrap();
+        fixture.now = fixture.now.max(wake);
+        fixture
+            .wait(0)
             .into_iter()
-            .for_each(|row| drop(desk.fail(row)));
+            .for_each(|row| drop(fixture.fail(row)));
     }
-    assert_eq!(desk.now.since(START), EXPIRY);
+    assert_eq!(fixture.now.since(START), EXPIRY);
     let dead = RowState::Dead("gave up after 24h: HTTP 503".to_owned());
-    assert_eq!(desk.state(1), &dead);
+    assert_eq!(fixture.state(1), &dead);
 }
 
 #[test]
 fn a_restart_retries_only_unsettled_entries() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B), opened(2, 2, B)]);
-    desk.deliver(1);
-    assert_eq!(desk.restart(), [2]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
+    fixture.deliver(1);
+    assert_eq!(fixture.restart(), [2]);
 }
 
 #[test]
 fn an_entry_that_is_added_twice_is_sent_once() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    assert_eq!(desk.add(vec![opened(1, 1, B)]), NONE);
-    desk.deliver(1);
-    assert_eq!(desk.add(vec![opened(1, 1, B)]), NONE);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    assert_eq!(fixture.add(vec![opened(1, 1, B)]), NONE);
+    fixture.deliver(1);
+    assert_eq!(fixture.add(vec![opened(1, 1, B)]), NONE);
 }
 
 #[test]
 fn a_test_is_tried_once_and_reports_no_failure() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
-    assert_eq!(desk.add(vec![test]), [1]);
-    desk.fail(1);
-    assert_eq!(desk.state(1), &RowState::Dead("HTTP 503".to_owned()));
-    assert_eq!(desk.reports, []);
+    assert_eq!(fixture.add(vec![test]), [1]);
+    fixture.fail(1);
+    assert_eq!(fixture.state(1), &RowState::Dead("HTTP 503".to_owned()));
+    assert_eq!(fixture.reports, []);
 }
 
 #[test]
 fn concurrent_attempts_are_limited_per_channel_and_in_total() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let to_one = (0..100).map(|n| opened(n, n as u8, B)).collect();
-    assert_eq!(desk.add(to_one).len(), Limits::default().per_channel);
+    assert_eq!(fixture.add(to_one).len(), Limits::default().per_channel);
     let to_many = (100..1_000).map(|n| opened(n, n as u8, (n % 100) as u8 + 3));
-    let total = Limits::default().per_channel + desk.add(to_many.collect()).len();
+    let total = Limits::default().per_channel + fixture.add(to_many.collect()).len();
     assert_eq!(total, Limits::default().in_all);
 }
 
 #[test]
 fn slow_recipients_of_one_project_do_not_delay_other_projects() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     // Queues 100 rows to 10 channels of a project, and returns how many attempts start.
-    let flood = |desk: &mut Desk, project: u8| {
+    let flood = |fixture: &mut Desk, project: u8| {
         let channels = project * 10..project * 10 + 10;
         for n in channels.clone() {
             let mut channel = crate::notify::testkit::channel(n);
             channel.project = vigilmon_model::id::ProjectId::from_bytes([project; 16]);
-            desk.machine.configure_channel(channel.id, Some(&channel));
-            desk.machine.set_takes_digests(channel.id, false);
+            fixture
+                .machine
+                .configure_channel(channel.id, Some(&channel));
+            fixture.machine.set_takes_digests(channel.id, false);
         }
         let rows = channels.flat_map(|to| (0..10).map(move |n| (to, n)));
         let rows = rows.map(|(to, n)| opened(u64::from(to) * 100 + u64::from(n), n, to));
-        desk.add(rows.collect()).len()
+        fixture.add(rows.collect()).len()
     };
-    let started: Vec<usize> = (1..=9).map(|project| flood(&mut desk, project)).collect();
+    let started: Vec<usize> = (1..=9)
+        .map(|project| flood(&mut fixture, project))
+        .collect();
     assert_eq!(started[..8], [queue::PER_PROJECT; 8]);
     assert_eq!(started.iter().sum::<usize>(), queue::OTHER_PROJECTS);
 
     // Removing a channel does not move its attempts to `default`.
     for n in 10..100 {
-        desk.machine.configure_channel(channel_id(n), None);
+        fixture.machine.configure_channel(channel_id(n), None);
     }
-    assert_eq!(flood(&mut desk, 0), Limits::default().in_all);
+    assert_eq!(flood(&mut fixture, 0), Limits::default().in_all);
 }
 
 #[test]
 fn a_skipped_event_is_not_copied() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
     assert!(
-        desk.finish(1, Answer::Skipped("no use".to_owned()))
+        fixture
+            .finish(1, Answer::Skipped("no use".to_owned()))
             .is_empty()
     );
-    assert_eq!(desk.state(1), &RowState::Suppressed("no use".to_owned()));
+    assert_eq!(fixture.state(1), &RowState::Suppressed("no use".to_owned()));
 }
 
 #[test]
 fn a_channel_whose_failed_message_is_skipped_does_not_count_as_failing() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, B)]);
-    desk.fail(1);
-    assert_eq!(desk.wait(60), [1]);
-    desk.finish(1, Answer::Skipped("no use".to_owned()));
-    desk.wait(FAILING_AFTER.as_secs());
-    assert_eq!(desk.reports, []);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, B)]);
+    fixture.fail(1);
+    assert_eq!(fixture.wait(60), [1]);
+    fixture.finish(1, Answer::Skipped("no use".to_owned()));
+    fixture.wait(FAILING_AFTER.as_secs());
+    assert_eq!(fixture.reports, []);
 }

@@ -148,10 +148,10 @@ impl Scene {
 
 /// A dependent that has been down for a minute, behind a router that notified channel 1.
 fn held() -> Scene {
-    let mut scene = Scene::new(route(1, &[1]));
-    scene.router_fails(&[1], &[]).transition(Opened).pass(60);
-    assert_eq!(scene.sent(1), []);
-    scene
+    let mut fixture = Scene::new(route(1, &[1]));
+    fixture.router_fails(&[1], &[]).transition(Opened).pass(60);
+    assert_eq!(fixture.sent(1), []);
+    fixture
 }
 
 /// The ancestor's own incident, after these transitions.
@@ -173,78 +173,81 @@ fn covered(incident: &Incident, routing: &Routing, now: Time) -> Option<[Vec<u8>
 
 #[test]
 fn only_the_channels_of_the_ancestor_are_held() {
-    let mut scene = Scene::new(route(1, &[1, 2]));
-    scene
+    let mut fixture = Scene::new(route(1, &[1, 2]));
+    fixture
         .router_fails(&[1], &[2])
         .transition(Opened)
         .pass(3_600);
-    assert_eq!(scene.sent(1), []);
-    assert_eq!(scene.sent(2), [("opened", 0)]);
-    let row = scene.rows.iter().find(|row| row.is_held()).unwrap();
+    assert_eq!(fixture.sent(1), []);
+    assert_eq!(fixture.sent(2), [("opened", 0)]);
+    let row = fixture.rows.iter().find(|row| row.is_held()).unwrap();
     assert_eq!(row.last_error, "held by dependency `router` (outage)");
     assert!(row.is_held_by_dependency() && !row.is_silenced());
 }
 
 #[test]
 fn a_dependent_that_recovers_in_the_grace_period_is_suppressed_without_a_resolution() {
-    let mut scene = held();
-    scene.router_recovers().pass(29).transition(Resolved);
+    let mut fixture = held();
+    fixture.router_recovers().pass(29).transition(Resolved);
     let why =
         "held by dependency `router` (outage); the incident was resolved before the hold ended";
-    let states: Vec<_> = scene.rows.iter().map(|row| row.state.clone()).collect();
+    let states: Vec<_> = fixture.rows.iter().map(|row| row.state.clone()).collect();
     assert_eq!(states, [RowState::Suppressed(why.to_owned())]);
 }
 
 #[test]
 fn escalation_and_reminders_count_from_the_release() {
-    let mut scene = Scene::new(Route {
+    let mut fixture = Scene::new(Route {
         remind: Some(SECOND * 100),
         ..then(route(1, &[1]), &[(20, &[2])])
     });
-    scene.router_fails(&[1], &[2]).transition(Opened).pass(600);
-    scene.router_recovers().pass(135);
-    assert_eq!(scene.sent(1), [("opened", 630), ("reminder", 730)]);
-    assert_eq!(scene.sent(2), [("opened", 650)]);
+    fixture
+        .router_fails(&[1], &[2])
+        .transition(Opened)
+        .pass(600);
+    fixture.router_recovers().pass(135);
+    assert_eq!(fixture.sent(1), [("opened", 630), ("reminder", 730)]);
+    assert_eq!(fixture.sent(2), [("opened", 650)]);
 }
 
 #[test]
 fn the_release_waits_for_a_check_after_the_grace_period() {
-    let mut scene = held();
-    let now = scene.now;
-    scene.router().outage.as_mut().unwrap().recovered_at = Some(now);
-    assert!(scene.evaluate(Time::EPOCH).recheck, "at the recovery");
-    scene.pass(29).now = now + SECOND * 30;
-    let update = scene.evaluate(now);
+    let mut fixture = held();
+    let now = fixture.now;
+    fixture.router().outage.as_mut().unwrap().recovered_at = Some(now);
+    assert!(fixture.evaluate(Time::EPOCH).recheck, "at the recovery");
+    fixture.pass(29).now = now + SECOND * 30;
+    let update = fixture.evaluate(now);
     assert!(update.recheck && update.dependencies.holds[0].is_active());
 }
 
 #[test]
 fn a_channel_that_was_notified_first_gets_updates_but_no_reminders() {
-    let mut scene = Scene::new(Route {
+    let mut fixture = Scene::new(Route {
         remind: Some(SECOND * 100),
         ..route(1, &[1])
     });
-    scene.transition(Opened).pass(10).router_fails(&[1], &[]);
-    scene.pass(190).transition(Acknowledged);
-    scene.pass(10).transition(Resolved);
+    fixture.transition(Opened).pass(10).router_fails(&[1], &[]);
+    fixture.pass(190).transition(Acknowledged);
+    fixture.pass(10).transition(Resolved);
     let expected = [("opened", 0), ("updated", 200), ("resolved", 210)];
-    assert_eq!(scene.sent(1), expected);
+    assert_eq!(fixture.sent(1), expected);
 }
 
 #[test]
 fn becoming_global_is_held_too() {
-    let mut scene = Scene::new(Route {
+    let mut fixture = Scene::new(Route {
         scopes: vec![Scope::Global, Scope::Regional],
         ..route(1, &[1])
     });
-    scene.incident = incident(Scope::Regional);
-    scene.transition(Opened).router_fails(&[1], &[]);
-    scene
+    fixture.incident = incident(Scope::Regional);
+    fixture.transition(Opened).router_fails(&[1], &[]);
+    fixture
         .transition(Widened)
         .pass(60)
         .router_recovers()
         .pass(60);
-    assert_eq!(scene.sent(1), [("opened", 0), ("updated", 90)]);
+    assert_eq!(fixture.sent(1), [("opened", 0), ("updated", 90)]);
 }
 
 #[test]
@@ -259,82 +262,82 @@ fn there_is_no_grace_period_without_a_recovery() {
 
 #[test]
 fn a_new_failure_waits_for_checks_of_the_ancestor() {
-    let mut scene = Scene::new(route(1, &[1]));
-    scene.router().verified_at = Some(START - SECOND);
-    scene.transition(Opened).pass(5);
-    let id = scene.router().id;
-    assert_eq!(scene.evaluate(START).confirm, [(id, START)]);
+    let mut fixture = Scene::new(route(1, &[1]));
+    fixture.router().verified_at = Some(START - SECOND);
+    fixture.transition(Opened).pass(5);
+    let id = fixture.router().id;
+    assert_eq!(fixture.evaluate(START).confirm, [(id, START)]);
     let why = "held by dependency `router` (confirmation checks)";
-    assert_eq!(scene.rows[0].last_error, why);
-    scene.router().verified_at = Some(START);
-    assert_eq!(scene.pass(0).sent(1), [("opened", 5)]);
+    assert_eq!(fixture.rows[0].last_error, why);
+    fixture.router().verified_at = Some(START);
+    assert_eq!(fixture.pass(0).sent(1), [("opened", 5)]);
 }
 
 #[test]
 fn the_wait_for_checks_is_limited() {
-    let mut scene = Scene::new(route(1, &[1]));
-    scene.router().verified_at = Some(Time::EPOCH);
-    scene.transition(Opened).pass(400);
-    assert_eq!(scene.sent(1), [("opened", 300)]);
+    let mut fixture = Scene::new(route(1, &[1]));
+    fixture.router().verified_at = Some(Time::EPOCH);
+    fixture.transition(Opened).pass(400);
+    assert_eq!(fixture.sent(1), [("opened", 300)]);
 }
 
 #[test]
 fn a_flapping_ancestor_cannot_hold_forever() {
-    let mut scene = held();
+    let mut fixture = held();
     for _ in 0..10 {
-        scene.router_recovers().pass(10);
-        scene.router_fails(&[1], &[]).pass(10);
+        fixture.router_recovers().pass(10);
+        fixture.router_fails(&[1], &[]).pass(10);
     }
     // The third grace period starts after 100 seconds.
-    assert_eq!(scene.sent(1), [("opened", 130)]);
+    assert_eq!(fixture.sent(1), [("opened", 130)]);
 }
 
 #[test]
 fn a_flapping_dependent_is_not_reported_while_it_is_up() {
-    let mut scene = held();
-    scene.incident.up_spans.since = Some(scene.now);
-    scene.router_recovers().pass(100);
-    assert_eq!(scene.sent(1), []);
-    scene.incident.up_spans.since = None;
-    assert_eq!(scene.pass(0).sent(1), [("opened", 160)]);
+    let mut fixture = held();
+    fixture.incident.up_spans.since = Some(fixture.now);
+    fixture.router_recovers().pass(100);
+    assert_eq!(fixture.sent(1), []);
+    fixture.incident.up_spans.since = None;
+    assert_eq!(fixture.pass(0).sent(1), [("opened", 160)]);
 }
 
 #[test]
 fn a_failure_that_is_confirmed_after_the_recovery_gets_the_rest_of_the_grace_period() {
     for (started, sent) in [(5, 40), (11, 15)] {
-        let mut scene = Scene::new(route(1, &[1]));
-        scene.incident.started_at = START + SECOND * started;
-        scene.router_fails(&[1], &[]).pass(10).router_recovers();
-        scene.pass(5).transition(Opened).pass(60);
-        assert_eq!(scene.sent(1), [("opened", sent)]);
+        let mut fixture = Scene::new(route(1, &[1]));
+        fixture.incident.started_at = START + SECOND * started;
+        fixture.router_fails(&[1], &[]).pass(10).router_recovers();
+        fixture.pass(5).transition(Opened).pass(60);
+        assert_eq!(fixture.sent(1), [("opened", sent)]);
     }
 }
 
 #[test]
 fn a_row_waits_for_both_a_silence_and_a_dependency() {
     for (silence, sent) in [("for=1m", 150), ("for=5m", 300)] {
-        let mut scene = Scene::new(route(1, &[1]));
-        scene.routing.silences.push(made(silence, START).unwrap());
-        scene.router_fails(&[1], &[]).transition(Opened).pass(120);
-        scene.router_recovers().pass(300);
-        assert_eq!(scene.sent(1), [("opened", sent)]);
+        let mut fixture = Scene::new(route(1, &[1]));
+        fixture.routing.silences.push(made(silence, START).unwrap());
+        fixture.router_fails(&[1], &[]).transition(Opened).pass(120);
+        fixture.router_recovers().pass(300);
+        assert_eq!(fixture.sent(1), [("opened", sent)]);
     }
 }
 
 #[test]
 fn a_new_route_is_held_and_replaces_no_held_row() {
-    let mut scene = Scene::new(then(route(1, &[1]), &[(20, &[3])]));
-    scene
+    let mut fixture = Scene::new(then(route(1, &[1]), &[(20, &[3])]));
+    fixture
         .router_fails(&[1, 2], &[3])
         .transition(Opened)
         .pass(60);
     let added = route(2, &[2]);
-    scene.routing.routes.insert(added.id, added);
+    fixture.routing.routes.insert(added.id, added);
     let rows = reroute::reroute(
-        &mut scene.incident,
+        &mut fixture.incident,
         &[],
-        &scene.routing,
-        scene.now,
+        &fixture.routing,
+        fixture.now,
         &mut || 99,
     );
     let rows: Vec<_> = rows

@@ -9,7 +9,7 @@ use super::*;
 use crate::heartbeat::HeartbeatDraft;
 use crate::notify::testkit::{channel_id, route, routing, then};
 
-/// The monitor `api`, critical, of three regions, labelled `team=core`.
+/// The critical monitor `api`, with three regions and the label `team=core`.
 fn monitor(notify: &[u8]) -> Monitor {
     let regions: Vec<Region> = ["ap-southeast", "eu-west", "us-east"]
         .map(|id| Region::parse(id).unwrap())
@@ -45,8 +45,8 @@ fn monitor(notify: &[u8]) -> Monitor {
 }
 
 fn by(explanation: &Explanation) -> Vec<(u8, Option<u64>, Vec<By>)> {
-    let heard = explanation.heard.iter();
-    heard
+    let notified = explanation.heard.iter();
+    notified
         .map(|h| {
             let after = h.after.map(|after| after.as_secs());
             (h.channel.as_bytes()[0], after, h.by.clone())
@@ -59,8 +59,8 @@ fn route_id(n: u8) -> RouteId {
 }
 
 fn reasons(explanation: &Explanation) -> Vec<String> {
-    let passed = explanation.passed.iter();
-    passed
+    let unmatched = explanation.passed.iter();
+    unmatched
         .flat_map(|p| p.because.iter())
         .map(|b| format!("{}: {}", b.matcher, b.text))
         .collect()
@@ -180,7 +180,7 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
     let words: Vec<_> = all.iter().map(|one| one.warning).collect();
     assert_eq!(words, [Some("degraded"), Some("certificate_expiring")]);
     for one in &all {
-        // Steps know nothing of warnings.
+        // Warnings are not escalated.
         assert_eq!(by(one), [(2, None, vec![By::Route(route_id(2))])]);
         assert_eq!(
             reasons(one),

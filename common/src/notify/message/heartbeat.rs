@@ -140,10 +140,10 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     #[test]
     fn an_unfinished_job_is_distinguished_from_a_missed_ping() {
         let why = "runs have started, but none has finished since 2026-03-01 09:02 UTC";
-        let dying = heartbeat_incident(ReasonCode::HeartbeatMissed, why, daily());
+        let unfinished = heartbeat_incident(ReasonCode::HeartbeatMissed, why, daily());
         let start = format!("MISSED: nightly_cleanup heartbeat\n\nReason: {why}\nExpected: ");
-        let dying = text(&dying);
-        assert!(dying.starts_with(&start), "{dying}");
+        let unfinished = text(&unfinished);
+        assert!(unfinished.starts_with(&start), "{unfinished}");
     }
 
     #[test]
@@ -190,8 +190,8 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
     fn an_acknowledgment_shows_its_author() {
         let mut incident = heartbeat_incident(ReasonCode::HeartbeatMissed, "no ping", daily());
         step(&mut incident, TransitionKind::Acknowledged);
-        let taken = text(&incident);
+        let acknowledged = text(&incident);
         let start = "ACKNOWLEDGED: nightly_cleanup heartbeat\n\nBy: ada\nNote: on it\n";
-        assert!(taken.starts_with(start), "{taken}");
+        assert!(acknowledged.starts_with(start), "{acknowledged}");
     }
 }

@@ -11,7 +11,7 @@ use crate::incident::TransitionKind::{
 use crate::notify::channel::{Route, event};
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, system_incident};
 
-/// Moves the incident and returns who is told what: `(channel, event)`.
+/// Applies a transition and returns its notifications as `(channel, event)`.
 fn told(incident: &mut Incident, kind: TransitionKind, routing: &Routing) -> Vec<(u8, String)> {
     told_with(incident, kind, routing, &[])
 }
@@ -24,12 +24,12 @@ fn told_with(
 ) -> Vec<(u8, String)> {
     step(incident, kind);
     let rows = plan(incident, notify, routing, START, &mut || 1);
-    let mut told: Vec<_> = rows
+    let mut notifications: Vec<_> = rows
         .into_iter()
         .map(|row| (row.channel.as_bytes()[0], row.event))
         .collect();
-    told.sort();
-    told
+    notifications.sort();
+    notifications
 }
 
 fn expect(list: &[(u8, &str)]) -> Vec<(u8, String)> {
@@ -90,12 +90,12 @@ fn a_channel_of_several_routes_gets_a_transition_once() {
 
 #[test]
 fn a_route_that_does_not_match_notifies_no_channel() {
-    let fits_not: [fn(&mut Route); 3] = [
+    let mismatches: [fn(&mut Route); 3] = [
         |r| r.severity = vec![Severity::Info],
         |r| r.labels = BTreeMap::from([("team".to_owned(), "other".to_owned())]),
         |r| r.monitors = vec![vigilmon_model::name::Name::parse("shop").unwrap()],
     ];
-    for change in fits_not {
+    for change in mismatches {
         let mut other = route(1, &[1]);
         change(&mut other);
         let routing = routing(&[1], vec![other]);
@@ -179,7 +179,7 @@ fn the_event_filters_of_several_routes_are_merged() {
     assert_eq!(told(&mut global, Resolved, &routing), expect(&[(1, END)]));
 }
 
-/// Found by the property below: the channel had heard of the widening, then of the beginning.
+/// Found by the property test below: the channel received the opening after the scope change.
 #[test]
 fn an_updates_only_channel_gets_no_late_opening() {
     let updates = with_events(route(1, &[1]), &["updated"]);
@@ -277,7 +277,7 @@ fn an_entry_stores_the_display_names_of_its_regions() {
     assert_eq!(names, ["Frankfurt"]);
 }
 
-/// What happens next to an incident, and a configuration that may change at any time.
+/// A sequence of transitions, each with the routes that are configured at that time.
 fn story() -> impl Strategy<Value = Vec<(usize, Vec<Route>)>> {
     let events = prop::sample::subsequence(vec!["opened", "updated", "resolved", "system"], 0..=4);
     let scopes = prop::sample::subsequence(vec![Scope::Global, Scope::Regional], 0..=2);

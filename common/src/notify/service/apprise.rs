@@ -121,14 +121,14 @@ mod tests {
 
     #[test]
     fn the_endpoint_and_the_configuration_page_are_both_accepted() {
-        for (given, expected) in [
+        for (path, expected) in [
             ("/notify/ops/", "/notify/ops"),
             ("/cfg/ops#review", "/notify/ops"),
             ("/notify/notify", "/notify/notify"),
             ("/notify/büro", "/notify/b%C3%BCro"),
             ("/notify/cfg/ops?tag=a", "/notify/notify/ops?tag=a"),
         ] {
-            let url = notify_url(&format!("https://ann:pw@example.org{given}"));
+            let url = notify_url(&format!("https://ann:pw@example.org{path}"));
             assert_eq!(url, Some(format!("https://ann:pw@example.org{expected}")));
         }
     }

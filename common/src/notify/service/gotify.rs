@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn the_server_url_and_the_endpoint_are_both_accepted() {
         let opened = &transitions(Scope::Global, &[Opened])[0];
-        for (given, expected) in [
+        for (path, expected) in [
             ("", "/message"),
             ("/#/applications", "/message"),
             ("/message?token=old", "/message"),
@@ -76,7 +76,7 @@ mod tests {
             ("/gotify/message/?proxy=1", "/gotify/message?proxy=1"),
             ("/message/gotify", "/message/gotify/message"),
         ] {
-            let settings = settings(&[(URL, &format!("https://example.org{given}"))]);
+            let settings = settings(&[(URL, &format!("https://example.org{path}"))]);
             let url = requests(&settings, opened).remove(0).url;
             assert_eq!(url, format!("https://example.org{expected}"));
         }

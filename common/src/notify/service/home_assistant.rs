@@ -177,8 +177,8 @@ mod tests {
     fn an_action_that_cannot_notify_is_rejected() {
         for action in ["light.turn_on", "notify.", "../a", "notify.send_message"] {
             let url = "http://example.org";
-            let given = [(URL, url), (ACCESS_TOKEN, "x"), (ACTION, action)];
-            let found = problems(&HOME_ASSISTANT, &given).concat();
+            let values = [(URL, url), (ACCESS_TOKEN, "x"), (ACTION, action)];
+            let found = problems(&HOME_ASSISTANT, &values).concat();
             assert!(found.starts_with("home_assistant.action"), "{action}");
         }
     }

@@ -99,8 +99,8 @@ mod tests {
     #[test]
     fn the_recipient_is_one_number_username_or_group() {
         let check = |from, to| {
-            let given = [(URL, "http://example.org"), (FROM, from), (TO, to)];
-            problems(&SIGNAL, &given)
+            let values = [(URL, "http://example.org"), (FROM, from), (TO, to)];
+            problems(&SIGNAL, &values)
         };
         for to in ["+1 (555) 123-4567", "ann.42", "group.YWJj+/=="] {
             assert!(check("+15550001111", to).is_empty(), "{to}");

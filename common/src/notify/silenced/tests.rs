@@ -22,7 +22,7 @@ use crate::silence::tests::made;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// An incident with all rows that it has made.
+/// An incident and all of its outbox entries.
 struct Outage {
     incident: Incident,
     routing: Routing,
@@ -38,14 +38,14 @@ impl Outage {
         }
     }
 
-    /// A silence of everything, between two minutes.
+    /// Adds a silence that matches everything, from minute `from` to minute `to`.
     fn silence(&mut self, from: u32, to: u32) -> &mut Silence {
         self.routing
             .silences
             .push_mut(made(&format!("for={}m", to - from), START + MINUTE * from).unwrap())
     }
 
-    /// Each transition is a minute after the one before.
+    /// Applies transitions, one minute apart.
     fn moves(&mut self, kinds: &[TransitionKind]) -> &mut Self {
         for kind in kinds {
             self.until(self.incident.seq());
@@ -62,7 +62,7 @@ impl Outage {
         self
     }
 
-    /// Decides on all that is due up to a minute.
+    /// Processes all entries that are due by `minute`.
     fn until(&mut self, minute: u32) -> &mut Self {
         loop {
             self.rows.sort_by_key(|row| row.next_at);
@@ -89,7 +89,7 @@ impl Outage {
             .filter(|row| row.state == RowState::Pending && !row.is_waiting())
     }
 
-    /// What a channel heard, and in which minute.
+    /// The events sent to a channel, each with its minute.
     fn heard(&self, channel: u8) -> Vec<(&str, u64)> {
         let rows = self.sent().filter(|row| row.channel == channel_id(channel));
         rows.map(|row| {
@@ -156,7 +156,7 @@ fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
         outage.moves(&[Opened, kind]).until(999);
         let [
             Row {
-                state: RowState::Suppressed(said),
+                state: RowState::Suppressed(reason),
                 ..
             },
         ] = &outage.rows[..]
@@ -164,8 +164,8 @@ fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
             panic!("{:?}", outage.rows);
         };
         assert!(
-            said.starts_with("held by silence 07070707; ") && said.contains(why),
-            "{said}"
+            reason.starts_with("held by silence 07070707; ") && reason.contains(why),
+            "{reason}"
         );
     }
 }
@@ -233,8 +233,9 @@ fn a_held_entry_outlasts_a_step_and_is_dispatched_once_when_a_silence_ends() {
         Input::SilenceEnded,
         Input::SilenceEnded,
     ];
-    let asked = inputs.map(|input| outbox.on(input, START + MINUTE * 10, &mut || 0).steps.len());
-    assert_eq!(asked, [0, 1, 0]);
+    let dispatched =
+        inputs.map(|input| outbox.on(input, START + MINUTE * 10, &mut || 0).steps.len());
+    assert_eq!(dispatched, [0, 1, 0]);
 }
 
 #[test]

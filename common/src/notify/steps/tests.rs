@@ -15,7 +15,7 @@ use crate::notify::testkit::{
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// An incident, its steps that wait, and what was told: `(channel, event)`.
+/// An incident, its waiting steps, and its notifications as `(channel, event)`.
 struct Desk {
     incident: Incident,
     routing: Routing,
@@ -40,12 +40,13 @@ impl Desk {
     }
 
     fn told(&self) -> Vec<(u8, &str)> {
-        let told = self.told.iter();
-        told.map(|(channel, event)| (*channel, event.as_str()))
+        let notified = self.told.iter();
+        notified
+            .map(|(channel, event)| (*channel, event.as_str()))
             .collect()
     }
 
-    /// Moves the incident; every transition is a minute after the one before.
+    /// Applies a transition, one minute after the previous one.
     fn moves(&mut self, kind: TransitionKind) -> &mut Self {
         step(&mut self.incident, kind);
         let now = self.incident.transitions.last().unwrap().at;
@@ -64,13 +65,13 @@ impl Desk {
         self
     }
 
-    /// Asks for the `n`th step that waits.
+    /// Fires the `n`th waiting step.
     fn fire(&mut self, n: usize, at: Time) -> Row {
         let row = self.waiting[n].clone();
         fire(row, &mut self.incident, &self.routing, at)
     }
 
-    /// Why the first step that waits is not sent.
+    /// Fires the first waiting step and returns why it was suppressed.
     fn why_not(&mut self) -> String {
         match self.fire(0, START + 60 * MINUTE).state {
             RowState::Suppressed(why) => why,
@@ -84,36 +85,36 @@ impl Desk {
     }
 }
 
-/// One route to channel 1, after five minutes to 2.
+/// One route to channel 1 that escalates to channel 2 after five minutes.
 fn escalating() -> Routing {
     routing(&[1, 2], vec![then(route(1, &[1]), &[(300, &[2])])])
 }
 
 #[test]
 fn a_step_waits_from_the_commit_of_the_opening() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened);
-    assert_eq!(desk.told(), [(1, "incident.opened")]);
-    let [row] = desk.waiting.as_slice() else {
-        panic!("{:?}", desk.waiting);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened);
+    assert_eq!(fixture.told(), [(1, "incident.opened")]);
+    let [row] = fixture.waiting.as_slice() else {
+        panic!("{:?}", fixture.waiting);
     };
     assert_eq!(row.channel, channel_id(2));
     assert_eq!(row.next_at, START + 5 * MINUTE);
-    let told: Vec<ChannelId> = desk.incident.told.iter().map(|t| t.channel).collect();
-    assert_eq!(told, [channel_id(1)], "whoever waits was not told");
+    let notified: Vec<ChannelId> = fixture.incident.told.iter().map(|t| t.channel).collect();
+    assert_eq!(notified, [channel_id(1)], "whoever waits was not told");
 }
 
 #[test]
 fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened).moves(Commented);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened).moves(Commented);
     let due = START + 5 * MINUTE;
-    let row = desk.fire(0, due);
+    let row = fixture.fire(0, due);
     assert_eq!(
         (row.state.clone(), row.created_at, row.next_at),
         (RowState::Pending, due, due)
     );
-    assert_eq!(row.key, desk.waiting[0].key);
+    assert_eq!(row.key, fixture.waiting[0].key);
     let body = Body::from_json(&row.body).unwrap();
     assert_eq!(
         (body.event.as_str(), body.timestamp),
@@ -124,80 +125,80 @@ fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     assert!(text.starts_with("DOWN: api.example.com/health"), "{text}");
     let why = "Escalated: not acknowledged within 5m (route route-1)\n";
     assert!(text.contains(why), "{text}");
-    desk.told.clear();
-    desk.moves(Acknowledged).moves(Resolved);
+    fixture.told.clear();
+    fixture.moves(Acknowledged).moves(Resolved);
     let expected = [
         (1, "incident.updated"),
         (2, "incident.updated"),
         (1, "incident.resolved"),
         (2, "incident.resolved"),
     ];
-    assert_eq!(desk.told(), expected);
+    assert_eq!(fixture.told(), expected);
 }
 
 #[test]
 fn nothing_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened).moves(Acknowledged);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened).moves(Acknowledged);
     let why = "ada acknowledged the incident before this escalation step was due";
-    assert_eq!(desk.why_not(), why);
-    desk.moves(Resolved);
-    assert_eq!(desk.told().last(), Some(&(1, "incident.resolved")));
-    assert!(desk.told.iter().all(|(channel, _)| *channel == 1));
+    assert_eq!(fixture.why_not(), why);
+    fixture.moves(Resolved);
+    assert_eq!(fixture.told().last(), Some(&(1, "incident.resolved")));
+    assert!(fixture.told.iter().all(|(channel, _)| *channel == 1));
 }
 
 #[test]
 fn nothing_fires_after_the_resolution() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened).moves(Resolved);
-    assert_eq!(desk.why_not(), OVER);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened).moves(Resolved);
+    assert_eq!(fixture.why_not(), OVER);
 }
 
 #[test]
 fn widening_clears_the_acknowledgment_and_restarts_escalation() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
-    let mut desk = Desk::new(Scope::Regional, routing(&[1, 2], vec![both]));
-    desk.moves(Opened).moves(Acknowledged).moves(Widened);
-    let due: Vec<Time> = desk.waiting.iter().map(|row| row.next_at).collect();
+    let mut fixture = Desk::new(Scope::Regional, routing(&[1, 2], vec![both]));
+    fixture.moves(Opened).moves(Acknowledged).moves(Widened);
+    let due: Vec<Time> = fixture.waiting.iter().map(|row| row.next_at).collect();
     assert_eq!(due, [START + 5 * MINUTE, START + 7 * MINUTE]);
-    assert!(desk.why_not().contains("scope changed"));
-    let row = desk.fire(1, START + 7 * MINUTE);
+    assert!(fixture.why_not().contains("scope changed"));
+    let row = fixture.fire(1, START + 7 * MINUTE);
     assert!(!row.is_waiting() && row.state == RowState::Pending);
-    assert_ne!(desk.waiting[0].key, desk.waiting[1].key);
+    assert_ne!(fixture.waiting[0].key, fixture.waiting[1].key);
 }
 
 #[test]
 fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
-    let global_alone = then(route(2, &[1]), &[(60, &[3])]);
-    let mut desk = Desk::new(Scope::Global, routing(&[1, 2, 3], vec![both, global_alone]));
-    desk.moves(Opened).moves(Narrowed);
-    let lines: Vec<(u8, u32, Time)> = desk
+    let global_only = then(route(2, &[1]), &[(60, &[3])]);
+    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2, 3], vec![both, global_only]));
+    fixture.moves(Opened).moves(Narrowed);
+    let lines: Vec<(u8, u32, Time)> = fixture
         .waiting
         .iter()
         .map(|row| (row.channel.as_bytes()[0], row.seq, row.next_at))
         .collect();
     let (early, late) = (START + MINUTE, START + 5 * MINUTE);
     assert_eq!(lines, [(2, 1, late), (3, 1, early), (2, 2, late)]);
-    let of_the_wider = desk.fire(1, early);
-    assert!(matches!(of_the_wider.state, RowState::Suppressed(_)));
-    assert!(!desk.fire(2, late).is_waiting());
+    let global_step = fixture.fire(1, early);
+    assert!(matches!(global_step.state, RowState::Suppressed(_)));
+    assert!(!fixture.fire(2, late).is_waiting());
 }
 
 #[test]
 fn a_notified_channel_is_not_notified_again() {
     let routes = vec![then(route(1, &[1]), &[(300, &[2])]), route(2, &[2])];
-    let mut desk = Desk::new(Scope::Global, routing(&[1, 2], routes));
-    desk.moves(Opened);
-    assert!(desk.waiting.is_empty(), "channel 2 hears of it at once");
+    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2], routes));
+    fixture.moves(Opened);
+    assert!(fixture.waiting.is_empty(), "channel 2 hears of it at once");
 
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened);
-    desk.fire(0, START + 5 * MINUTE);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened);
+    fixture.fire(0, START + 5 * MINUTE);
     let again = "the channel was already notified of the incident";
-    assert_eq!(desk.why_not(), again);
+    assert_eq!(fixture.why_not(), again);
 }
 
 #[test]
@@ -206,33 +207,34 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
         then(route(1, &[1]), &[(300, &[2])]),
         then(route(2, &[1]), &[(60, &[2])]),
     ];
-    let mut desk = Desk::new(Scope::Global, routing(&[1, 2], routes));
-    desk.moves(Opened);
-    assert_eq!(desk.waiting.len(), 1);
-    assert_eq!(desk.waiting[0].next_at, START + MINUTE);
+    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2], routes));
+    fixture.moves(Opened);
+    assert_eq!(fixture.waiting.len(), 1);
+    assert_eq!(fixture.waiting[0].next_at, START + MINUTE);
 
-    desk.routing
+    fixture
+        .routing
         .routes
         .retain(|_, r| r.name.as_str() == "route-1");
-    let row = desk.fire(0, START + MINUTE);
+    let row = fixture.fire(0, START + MINUTE);
     assert!(row.is_waiting(), "the other route leads there later");
     assert_eq!(row.next_at, START + 5 * MINUTE);
 }
 
 #[test]
 fn a_step_of_a_removed_route_is_not_sent() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened);
-    desk.routing.routes.clear();
-    assert_eq!(desk.why_not(), NO_ROUTE);
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened);
+    fixture.routing.routes.clear();
+    assert_eq!(fixture.why_not(), NO_ROUTE);
 }
 
 #[test]
 fn a_step_to_a_removed_channel_is_not_sent() {
-    let mut desk = Desk::new(Scope::Global, escalating());
-    desk.moves(Opened);
-    desk.routing.channels.remove(&channel_id(2));
-    assert_eq!(desk.why_not(), "the channel was removed");
+    let mut fixture = Desk::new(Scope::Global, escalating());
+    fixture.moves(Opened);
+    fixture.routing.channels.remove(&channel_id(2));
+    assert_eq!(fixture.why_not(), "the channel was removed");
 }
 
 #[test]
@@ -240,18 +242,18 @@ fn a_route_without_the_opened_event_has_no_steps() {
     let mut ends = then(route(1, &[1]), &[(300, &[2])]);
     ends.events = vec!["resolved".to_owned(), "system".to_owned()];
     let routing = routing(&[1, 2], vec![ends]);
-    let mut desk = Desk::new(Scope::Global, routing.clone());
-    assert!(desk.moves(Opened).waiting.is_empty());
+    let mut fixture = Desk::new(Scope::Global, routing.clone());
+    assert!(fixture.moves(Opened).waiting.is_empty());
 
     let lost = system_incident(ReasonCode::RegionLost, "us-east");
-    let mut desk = Desk::of(lost, routing);
-    desk.moves(Opened);
-    let row = desk.fire(0, START + 5 * MINUTE);
+    let mut fixture = Desk::of(lost, routing);
+    fixture.moves(Opened);
+    let row = fixture.fire(0, START + 5 * MINUTE);
     assert_eq!(row.event, "system.opened");
-    desk.told.clear();
-    desk.moves(Resolved);
+    fixture.told.clear();
+    fixture.moves(Resolved);
     assert_eq!(
-        desk.told(),
+        fixture.told(),
         [(1, "system.resolved"), (2, "system.resolved")]
     );
 }
@@ -261,8 +263,8 @@ fn a_step_does_not_notify_a_channel_of_its_own_failure() {
     let mut system = then(route(1, &[1]), &[(300, &[2])]);
     system.events = vec!["system".to_owned()];
     let failing = system_incident(ReasonCode::ChannelFailing, "channel-2");
-    let mut desk = Desk::of(failing, routing(&[1, 2], vec![system]));
-    assert!(desk.moves(Opened).waiting.is_empty());
+    let mut fixture = Desk::of(failing, routing(&[1, 2], vec![system]));
+    assert!(fixture.moves(Opened).waiting.is_empty());
 }
 
 #[test]
@@ -279,9 +281,9 @@ fn all_step_problems_are_reported_together() {
         problems.to_string()
     };
     assert_eq!(said(&[step(300, &[2]), step(900, &[3])], &[]), "");
-    let wrong = [step(300, &[1]), step(300, &[]), step(8 * 86_400, &[2])];
+    let invalid = [step(300, &[1]), step(300, &[]), step(8 * 86_400, &[2])];
     assert_eq!(
-        said(&wrong, &["resolved"]),
+        said(&invalid, &["resolved"]),
         "\
 then: escalation steps require the `opened` event; add `opened` to the route's events
 then: channel `channel-1` is already notified before the step at 5m; escalate to a different channel
@@ -293,8 +295,7 @@ then: escalation delay 8d is out of range; use 1s to 7d"
     assert!(said(&many, &[]).starts_with("then: too many escalation steps (11, limit 10)"));
 }
 
-/// What happens next: a transition, or some step that waits is asked for; and the routes as they
-/// are by then.
+/// A sequence of transitions and step firings, each with the routes configured at that time.
 fn story() -> impl Strategy<Value = Vec<(u8, usize, Vec<Route>)>> {
     let events = prop::sample::subsequence(vec!["opened", "updated", "resolved", "system"], 0..=4);
     let scopes = prop::sample::subsequence(vec![Scope::Global, Scope::Regional], 0..=2);

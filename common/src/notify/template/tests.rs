@@ -49,7 +49,7 @@ fn values_print_as_json_and_missing_ones_as_null() {
 
 #[test]
 fn an_error_includes_its_event_and_line() {
-    for (source, said) in [
+    for (source, expected) in [
         ("[\n{{ title ]", "line 2: "),
         (
             "[\n{{ titel }}]",
@@ -72,7 +72,7 @@ fn an_error_includes_its_event_and_line() {
         (&" ".repeat(SOURCE_MAX + 1), "longer than"),
     ] {
         let error = rejection(source, None).unwrap();
-        assert!(error.contains(said), "{source}: {error}");
+        assert!(error.contains(expected), "{source}: {error}");
     }
     assert_eq!(rejection("{{ title | safe }}", TEXT), None);
 }

@@ -15,7 +15,7 @@ fn displayable(bytes: &[u8]) -> Result<Vec<u8>, String> {
 #[test]
 fn an_svg_copied_from_a_web_page_is_repaired_once() {
     let linked = r##"<defs><path id="p"/></defs><use xlink:href="#p"/></svg>"##;
-    for (given, expected) in [
+    for (input, expected) in [
         (
             r#"<svg width="4"><circle r="2"/></svg>"#.to_owned(),
             format!(r#"<svg {XMLNS} width="4"><circle r="2"/></svg>"#),
@@ -29,7 +29,7 @@ fn an_svg_copied_from_a_web_page_is_repaired_once() {
             format!("<?xml version='1.0'?><!-- <svg> --><svg {XMLNS}/>"),
         ),
     ] {
-        assert_eq!(displayable(given.as_bytes()).unwrap(), expected.as_bytes());
+        assert_eq!(displayable(input.as_bytes()).unwrap(), expected.as_bytes());
         assert_eq!(
             displayable(expected.as_bytes()).unwrap(),
             expected.as_bytes()

@@ -353,9 +353,9 @@ mod tests {
             faults: vec![fault],
             ..Default::default()
         };
-        let id_length = agent_json(&agent);
-        let said = json!([{ "code": "agent_clock", "text": "the clock is 4s off" }]);
-        assert_eq!(id_length["faults"], said);
+        let output = agent_json(&agent);
+        let expected = json!([{ "code": "agent_clock", "text": "the clock is 4s off" }]);
+        assert_eq!(output["faults"], expected);
         assert_eq!(agent_json(&v1::Agent::default())["faults"], json!([]));
     }
 
@@ -393,11 +393,11 @@ mod tests {
         let row = token_row(&token);
         assert_eq!(row[2..4], ["expired", "2026-03-01"]);
         assert_eq!(token_json(&token)["state"], "expired");
-        let for_ever = v1::AgentToken {
+        let non_expiring = v1::AgentToken {
             expire_time: None,
             ..token
         };
-        assert_eq!(token_row(&for_ever)[2..4], ["valid", "-"]);
-        assert_eq!(token_json(&for_ever)["state"], "good");
+        assert_eq!(token_row(&non_expiring)[2..4], ["valid", "-"]);
+        assert_eq!(token_json(&non_expiring)["state"], "good");
     }
 }

@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn round_trip_time_does_not_count_as_clock_skew() {
         let at = Time::from_secs;
-        let level = |remote, asked, answered| clocks(at(remote), at(asked), at(answered)).level;
+        let level = |remote, sent, received| clocks(at(remote), at(sent), at(received)).level;
         assert_eq!(level(105, 100, 110), "ok");
         assert_eq!(level(94, 100, 101), "warn");
         assert_eq!(level(130, 100, 101), "warn");

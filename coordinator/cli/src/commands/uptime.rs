@@ -245,8 +245,8 @@ mod tests {
             recent("7d", Some(99.9), Some(12.5)),
             recent("30d", None, Some(0.0)),
         ];
-        let describe = "  Uptime        24h 100%, 7d 99.90% (12.50% observed), 30d not observed";
-        assert_eq!(recent_lines(&all), [describe]);
+        let expected = "  Uptime        24h 100%, 7d 99.90% (12.50% observed), 30d not observed";
+        assert_eq!(recent_lines(&all), [expected]);
         assert_eq!(
             recent_json(&all),
             json!({ "24h": 100.0, "7d": 99.9, "30d": null })

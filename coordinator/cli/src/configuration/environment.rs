@@ -57,8 +57,8 @@ mod tests {
 
     #[test]
     fn an_unset_variable_is_reported_by_name() {
-        let wrong = expand("${MISSING}", &env).unwrap_err();
-        assert!(wrong.contains("MISSING"), "{wrong}");
+        let error = expand("${MISSING}", &env).unwrap_err();
+        assert!(error.contains("MISSING"), "{error}");
         for text in ["${", "${}", "${A-B}", "${A"] {
             assert!(expand(text, &env).is_err(), "{text}");
         }

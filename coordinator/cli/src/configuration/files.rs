@@ -334,8 +334,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         assert!(gather(&[directory.path().to_owned()]).is_err());
         fs::write(directory.path().join("a.yml.txt"), "").unwrap();
-        let refused = gather(&[directory.path().to_owned()]).err().unwrap();
-        assert!(refused.hint.contains("a.yml.txt"), "{refused:?}");
+        let error = gather(&[directory.path().to_owned()]).err().unwrap();
+        assert!(error.hint.contains("a.yml.txt"), "{error:?}");
     }
 
     #[test]

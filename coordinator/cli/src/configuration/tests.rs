@@ -103,7 +103,7 @@ monitors:
 
 #[test]
 fn every_error_is_reported_with_its_location() {
-    let said = wrong(
+    let errors = wrong(
         "channels:
   - {name: hook, webhook: {url: https://x.example}, email: {to: [a@b.c]}}
 monitors:
@@ -124,7 +124,7 @@ routes: x
 ",
     );
     assert_eq!(
-        said,
+        errors,
         [
             "a.yaml:2:53: channel hook: email: a channel can have only one type, and `webhook` is already specified at a.yaml:2:18; define a separate entry for each",
             "a.yaml:7:7: monitor api: http.expect_statuz: unknown HTTP check key `expect_statuz`; did you mean `expect_status`?",
@@ -228,9 +228,9 @@ fn cascading_errors_are_suppressed() {
 
 #[test]
 fn an_unset_variable_is_reported_with_its_location() {
-    let said = wrong("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
+    let errors = wrong("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
     assert_eq!(
-        said,
+        errors,
         ["a.yaml:3:28: environment variable MISSING is not set"]
     );
 }
@@ -288,9 +288,9 @@ fn excessive_alias_expansion_is_rejected() {
         let list = vec![format!("*{from}"); 9].join(",");
         text.push_str(&format!("x-{to}: &{to} [{list}]\n"));
     }
-    let said = wrong(&text);
-    assert_eq!(said.len(), 1, "{said:?}");
-    assert!(said[0].contains("use fewer aliases"), "{said:?}");
+    let errors = wrong(&text);
+    assert_eq!(errors.len(), 1, "{errors:?}");
+    assert!(errors[0].contains("use fewer aliases"), "{errors:?}");
 }
 
 #[track_caller]
@@ -347,17 +347,17 @@ fn deep_nesting_is_rejected() {
         (0..50).map(|n| format!("{}a:\n", " ".repeat(n))).collect(),
         "{a: ".repeat(90_000),
     ] {
-        let said = wrong(&text);
-        assert_eq!(said.len(), 1, "{:?}", said.first());
-        assert!(said[0].starts_with("a.yaml:"), "{said:?}");
+        let errors = wrong(&text);
+        assert_eq!(errors.len(), 1, "{:?}", errors.first());
+        assert!(errors[0].starts_with("a.yaml:"), "{errors:?}");
     }
 }
 
 #[test]
 fn a_duplicate_key_is_rejected() {
-    let said = wrong("monitors: []\nmonitors: []\n");
+    let errors = wrong("monitors: []\nmonitors: []\n");
     assert_eq!(
-        said,
+        errors,
         ["a.yaml:2:1: duplicate key `monitors`; first defined on line 1"]
     );
 }
@@ -403,7 +403,7 @@ fn no_input_causes_a_panic() {
 
 #[test]
 fn an_export_round_trips() {
-    let given = right(
+    let original = right(
         "
 regions: [{name: us-east, display_name: New York}, {name: eu-west}]
 channels:
@@ -433,18 +433,18 @@ monitors:
     notify: [mail]
 ",
     );
-    let text = serde_saphyr::to_string(&document(&given)).unwrap();
+    let text = serde_saphyr::to_string(&document(&original)).unwrap();
     let again = texts(&[("export.yaml", &text)]);
     assert_eq!(again.problems.lines(), Vec::<String>::new(), "{text}");
-    assert_eq!(again.wanted, given, "{text}");
-    let json = serde_json::to_string(&document(&given)).unwrap();
-    assert_eq!(right(&json), given);
+    assert_eq!(again.wanted, original, "{text}");
+    let json = serde_json::to_string(&document(&original)).unwrap();
+    assert_eq!(right(&json), original);
 }
 
-/// What has no key, and why.
+/// Flags that have no configuration key of the same name.
 const WITHOUT_KEY: &[&str] = &["http", "ping-token"];
 
-/// The keys of a table and of all maps in it, with their other names.
+/// The keys of a table and its nested maps, including aliases.
 fn keys_of<M>(table: &Table<M>) -> Vec<&'static str> {
     let inner = |key: &Key<M>| match &key.value {
         ValueType::Map(inner) | ValueType::Kind(inner, _) => keys_of(inner),
@@ -497,7 +497,7 @@ fn interval_is_an_alias_of_every() {
 }
 
 proptest::proptest! {
-    /// YAML reads `no`, `1e3`, `- a`, `# b` and blanks as something else, unless it is quoted well.
+    /// YAML misinterprets `no`, `1e3`, `- a`, `# b` and whitespace unless they are quoted.
     #[test]
     fn any_exported_string_round_trips(text in "([ -~]|[\\n\\t]|\\PC|\\$\\{|\\$|: |- |#|null|~|no|1e3){1,12}") {
         let http = v1::HttpSpec {

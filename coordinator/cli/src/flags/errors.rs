@@ -86,22 +86,22 @@ mod tests {
         assert!(errors.is_empty());
         let label = Failure::usage("--label: `bad` has no `=`", "use key=value");
         assert_eq!(errors.note::<u8>(Err(label)), None);
-        let refused = of_coordinator(&v1::ConfigProblem {
+        let rejected = of_coordinator(&v1::ConfigProblem {
             field: "heartbeats[0].max_run".to_owned(),
             message: "900d is too long".to_owned(),
             remedy: String::new(),
         });
-        errors.0.push(refused);
+        errors.0.push(rejected);
         let severity = Failure::new(exit::FAILED, "--severity: `x` is none", "use info");
         errors.note::<u8>(Err(severity));
         let all = errors.or(()).unwrap_err();
         assert_eq!(all.code, exit::FAILED);
-        let said = [
+        let expected = [
             "--label: `bad` has no `=`",
             "--max-run: 900d is too long",
             "--severity: `x` is none",
         ];
-        assert_eq!(all.messages, said);
+        assert_eq!(all.messages, expected);
         assert_eq!(all.remedies, ["use key=value", "", "use info"]);
         assert_eq!(all.hint, "");
     }

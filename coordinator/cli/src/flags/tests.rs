@@ -2,14 +2,14 @@ use std::time::Duration;
 
 use super::*;
 
-/// What these words on a command line are, or clap's refusal.
-fn try_flags<M: FromFlags>(words: &[&str]) -> Result<Flags<M>, clap::Error> {
+/// Parses command-line arguments into flags.
+fn try_flags<M: FromFlags>(args: &[&str]) -> Result<Flags<M>, clap::Error> {
     let command = Flags::<M>::augment_args(Command::new("add").no_binary_name(true));
-    Flags::from_arg_matches(&command.try_get_matches_from(words)?)
+    Flags::from_arg_matches(&command.try_get_matches_from(args)?)
 }
 
-fn read<M: FromFlags>(words: &[&str], empty: EmptyText) -> ParsedFlags<M> {
-    try_flags(words).unwrap().read(M::default(), empty)
+fn read<M: FromFlags>(args: &[&str], empty: EmptyText) -> ParsedFlags<M> {
+    try_flags(args).unwrap().read(M::default(), empty)
 }
 
 fn http(spec: &v1::MonitorSpec) -> &v1::HttpSpec {
@@ -21,12 +21,12 @@ fn http(spec: &v1::MonitorSpec) -> &v1::HttpSpec {
 
 #[test]
 fn the_update_mask_lists_only_specified_flags() {
-    let words = ["--expect-status", "2xx", "--failures", "2"];
-    let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Kept);
+    let args = ["--expect-status", "2xx", "--failures", "2"];
+    let parsed = read::<v1::MonitorSpec>(&args, EmptyText::Kept);
     assert!(parsed.errors.is_empty());
     assert_eq!(parsed.mask, ["spec.failures", "spec.http.expect_status"]);
-    let words = ["--every", "25h", "--post-only=false", "--notify", ""];
-    let parsed = read::<v1::HeartbeatSpec>(&words, EmptyText::Clears);
+    let args = ["--every", "25h", "--post-only=false", "--notify", ""];
+    let parsed = read::<v1::HeartbeatSpec>(&args, EmptyText::Clears);
     assert!(parsed.errors.is_empty());
     assert_eq!(parsed.mask, ["spec.every", "spec.post_only", "spec.notify"]);
     assert!(parsed.message.notify.is_empty());
@@ -34,7 +34,7 @@ fn the_update_mask_lists_only_specified_flags() {
 
 #[test]
 fn a_shared_flag_sets_the_field_of_the_selected_type() {
-    let mask = |words: &[&str]| read::<v1::MonitorSpec>(words, EmptyText::Kept).mask;
+    let mask = |args: &[&str]| read::<v1::MonitorSpec>(args, EmptyText::Kept).mask;
     let latency = ["--max-latency", "2s"];
     let of = |kind: [&'static str; 2]| mask(&[&latency[..], &kind].concat());
     assert_eq!(
@@ -45,7 +45,7 @@ fn a_shared_flag_sets_the_field_of_the_selected_type() {
         of(["--tcp", "db:5432"]),
         ["spec.check.tcp.address", "spec.check.max_latency"]
     );
-    // Without such a flag the message says what it is.
+    // Without a type flag, the existing message determines the check type.
     let flags = try_flags::<v1::MonitorSpec>(&latency).unwrap();
     let tls = of_kind::<v1::MonitorSpec>("tls").unwrap();
     let parsed = flags.read(tls, EmptyText::Clears);
@@ -56,7 +56,7 @@ fn a_shared_flag_sets_the_field_of_the_selected_type() {
 
 #[test]
 fn a_flag_of_another_type_is_reported_with_all_other_errors() {
-    let words = [
+    let args = [
         "--tcp",
         "db:5432",
         "--method",
@@ -66,15 +66,15 @@ fn a_flag_of_another_type_is_reported_with_all_other_errors() {
         "--label",
         "b",
     ];
-    let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Kept);
-    let refused = parsed.errors.or(()).unwrap_err();
-    let said = [
+    let parsed = read::<v1::MonitorSpec>(&args, EmptyText::Kept);
+    let failure = parsed.errors.or(()).unwrap_err();
+    let expected = [
         "--label: `b` has no `=`",
         "--method: not an option of a TCP check",
         "--service: not an option of a TCP check",
     ];
-    assert_eq!(refused.messages, said);
-    assert_eq!(refused.remedies[1], "remove it; it applies only to --http");
+    assert_eq!(failure.messages, expected);
+    assert_eq!(failure.remedies[1], "remove it; it applies only to --http");
 }
 
 #[test]
@@ -85,13 +85,13 @@ fn a_flag_of_another_check_type_suggests_its_equivalent() {
         (["--ws", "ws://chat", "--contains=a"], "use --expect instead"),
         (["--redis", "db", "--over-tls"], "remove it, and enable TLS in the URL"),
     ];
-    for (words, remedy) in cases {
-        let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Kept);
+    for (args, remedy) in cases {
+        let parsed = read::<v1::MonitorSpec>(&args, EmptyText::Kept);
         assert_eq!(parsed.errors.or(()).unwrap_err().remedies, [remedy]);
     }
 }
 
-/// clap knows a flag once, whatever kinds have it.
+/// clap defines each flag once, even if several check types share it.
 #[test]
 fn types_that_share_a_flag_parse_it_identically() {
     for (key, flag) in flags::<v1::MonitorSpec>() {
@@ -110,8 +110,8 @@ fn types_that_share_a_flag_parse_it_identically() {
 
 #[test]
 fn an_empty_string_clears_a_list_in_an_edit() {
-    let words = ["--contains", "", "--json", "", "--json", "$.a == 1"];
-    let parsed = read::<v1::MonitorSpec>(&words, EmptyText::Clears);
+    let args = ["--contains", "", "--json", "", "--json", "$.a == 1"];
+    let parsed = read::<v1::MonitorSpec>(&args, EmptyText::Clears);
     let http = http(&parsed.message);
     assert!(http.contains.is_empty());
     assert_eq!(
@@ -124,8 +124,8 @@ fn an_empty_string_clears_a_list_in_an_edit() {
 
 #[test]
 fn a_route_skips_empty_strings() {
-    let words = ["--severity", "", "--to", "a,,b", "--then", "5m=ops"];
-    let parsed = read::<v1::Route>(&words, EmptyText::Skipped);
+    let args = ["--severity", "", "--to", "a,,b", "--then", "5m=ops"];
+    let parsed = read::<v1::Route>(&args, EmptyText::Skipped);
     assert_eq!(parsed.mask, ["severities", "to", "then"]);
     assert!(parsed.message.severities.is_empty() && parsed.message.then.len() == 1);
     assert_eq!(parsed.message.to, ["a", "b"]);
@@ -133,7 +133,7 @@ fn a_route_skips_empty_strings() {
 
 #[test]
 fn status_page_entries_are_comma_separated() {
-    let words = [
+    let args = [
         "--title",
         "Acme",
         "--monitors",
@@ -143,7 +143,7 @@ fn status_page_entries_are_comma_separated() {
         "--accent",
         "",
     ];
-    let parsed = read::<v1::StatusPage>(&words, EmptyText::Clears);
+    let parsed = read::<v1::StatusPage>(&args, EmptyText::Clears);
     assert!(parsed.errors.is_empty());
     assert_eq!(parsed.mask, ["title", "monitors", "accent", "language"]);
     assert_eq!(
@@ -151,14 +151,14 @@ fn status_page_entries_are_comma_separated() {
         ["Core/api=Public API".to_owned(), "shop".to_owned()]
     );
     assert_eq!(parsed.message.language(), v1::Language::De);
-    let wrong = ["--language", "it", "--logo", "missing.png"];
-    let refused = read::<v1::StatusPage>(&wrong, EmptyText::Kept).errors;
-    let said = refused.or(()).unwrap_err().messages;
+    let invalid = ["--language", "it", "--logo", "missing.png"];
+    let failure = read::<v1::StatusPage>(&invalid, EmptyText::Kept).errors;
+    let messages = failure.or(()).unwrap_err().messages;
     assert!(
-        said[0].starts_with("--logo: missing.png cannot be read: "),
-        "{said:?}"
+        messages[0].starts_with("--logo: missing.png cannot be read: "),
+        "{messages:?}"
     );
-    assert_eq!(said[1..], ["--language: `it` is not a valid language"]);
+    assert_eq!(messages[1..], ["--language: `it` is not a valid language"]);
 }
 
 #[test]
@@ -171,8 +171,8 @@ fn secrets_are_not_printed() {
 fn a_label_is_a_key_value_pair() {
     assert_eq!(labels(&["a=b=c".to_owned()]).unwrap()["a"], "b=c");
     let bad = ["ab", "c=d", "ef"].map(str::to_owned);
-    let refused = labels(&bad).unwrap_err();
-    assert_eq!((refused.code, refused.messages.len()), (2, 2));
+    let failure = labels(&bad).unwrap_err();
+    assert_eq!((failure.code, failure.messages.len()), (2, 2));
 }
 
 #[test]
@@ -181,27 +181,27 @@ fn an_escalation_step_has_a_delay_and_channels() {
     let after = convert::duration(Duration::from_secs(5_400));
     assert_eq!(read.after, Some(after));
     assert_eq!(read.to, ["ops", "on-call"]);
-    for wrong in ["5m", "soon=ops", "=ops"] {
-        let refused = step("--then", wrong).unwrap_err();
-        assert_eq!(refused.code, exit::USAGE, "{wrong}");
+    for invalid in ["5m", "soon=ops", "=ops"] {
+        let failure = step("--then", invalid).unwrap_err();
+        assert_eq!(failure.code, exit::USAGE, "{invalid}");
     }
 }
 
 #[test]
 fn all_parse_errors_are_reported_together() {
-    let words = [
+    let args = [
         ["--severity", "foo"],
         ["--label", "bad"],
         ["--header", "a"],
         ["--header", "b"],
         ["--basic", "nobody"],
     ];
-    let parsed = read::<v1::MonitorSpec>(&words.concat(), EmptyText::Kept);
-    let refused = parsed.errors.or(()).unwrap_err();
-    assert_eq!(refused.code, 1);
-    let flags = refused.messages.iter();
+    let parsed = read::<v1::MonitorSpec>(&args.concat(), EmptyText::Kept);
+    let failure = parsed.errors.or(()).unwrap_err();
+    assert_eq!(failure.code, 1);
+    let flags = failure.messages.iter();
     let flags: Vec<&str> = flags
-        .filter_map(|said| Some(said.split_once(':')?.0))
+        .filter_map(|message| Some(message.split_once(':')?.0))
         .collect();
     assert_eq!(
         flags,
@@ -211,18 +211,18 @@ fn all_parse_errors_are_reported_together() {
 
 #[test]
 fn a_boolean_flag_does_not_consume_the_next_argument() {
-    let read = |words: &[&str]| {
+    let read = |args: &[&str]| {
         let command = Command::new("add")
             .no_binary_name(true)
             .arg(Arg::new("name"));
         let command = Flags::<v1::HeartbeatSpec>::augment_args(command);
-        let matches = command.try_get_matches_from(words)?;
+        let matches = command.try_get_matches_from(args)?;
         let parsed = Flags::<v1::HeartbeatSpec>::from_arg_matches(&matches)?
             .read(Default::default(), EmptyText::Kept);
         let spec: v1::HeartbeatSpec = parsed.message;
         let name = matches.get_one::<String>("name").cloned();
-        let given = (spec.alarm_before_first_ping, spec.post_only);
-        Ok::<_, clap::Error>((name.unwrap(), parsed.mask.len(), given))
+        let values = (spec.alarm_before_first_ping, spec.post_only);
+        Ok::<_, clap::Error>((name.unwrap(), parsed.mask.len(), values))
     };
     let both = read(&["--alarm-before-first-ping", "--post-only", "nightly"]);
     assert_eq!(both.unwrap(), ("nightly".to_owned(), 2, (true, true)));
@@ -235,8 +235,8 @@ fn a_boolean_flag_does_not_consume_the_next_argument() {
 fn cron_expression_and_time_zone_change_independently() {
     let stored =
         read::<v1::HeartbeatSpec>(&["--cron", "0 2 * * *", "--tz", "UTC"], EmptyText::Kept);
-    let edit = |words: &[&str]| {
-        let flags = try_flags::<v1::HeartbeatSpec>(words).unwrap();
+    let edit = |args: &[&str]| {
+        let flags = try_flags::<v1::HeartbeatSpec>(args).unwrap();
         let parsed = flags.read(stored.message.clone(), EmptyText::Clears);
         let Some(v1::heartbeat_spec::Schedule::Cron(cron)) = parsed.message.schedule else {
             panic!("it has one");
@@ -256,8 +256,8 @@ fn cron_expression_and_time_zone_change_independently() {
 
 #[test]
 fn tcp_check_strings_may_start_with_a_hyphen() {
-    let words = ["--send", "-x", "--expect", "-ERR", "--tcp", "cache:6379"];
-    let flags = try_flags::<v1::MonitorSpec>(&words).unwrap();
+    let args = ["--send", "-x", "--expect", "-ERR", "--tcp", "cache:6379"];
+    let flags = try_flags::<v1::MonitorSpec>(&args).unwrap();
     assert_eq!(flags.text("send"), Some("-x"));
     assert_eq!(flags.text("expect"), Some("-ERR"));
     assert_eq!(flags.text("tcp"), Some("cache:6379"));

@@ -220,14 +220,14 @@ mod tests {
 
     #[test]
     fn variables_stay_variables_and_everything_else_stays_literal() {
-        for (given, written) in [
+        for (input, written) in [
             ("$A/${B}x/${C:-1}", "${A}/${B}x/${C}"),
             ("$$A costs $5 or $", "$A costs $5 or $"),
             ("$${A} ${} ${a b} ${open", "$${A} $${} $${a b} $${open"),
             ("$$$A", "${DOLLAR_SIGN}${A}"),
         ] {
-            let document = Document::from(Text::with_variables(given));
-            assert_eq!(document, Document::Text(written.to_owned()), "{given}");
+            let document = Document::from(Text::with_variables(input));
+            assert_eq!(document, Document::Text(written.to_owned()), "{input}");
         }
     }
 

@@ -51,9 +51,9 @@ fn invalid_webhook_urls_are_rejected_with_a_remedy() {
         ("http://10.1.2.3/x", "--allow-net 10.1.2.3/32"),
         ("http://169.254.169.254/latest", "metadata"),
     ] {
-        let refused = refusal(checker().url("webhook", url));
-        assert!(refused.starts_with("webhook.url: "), "{refused}");
-        assert!(refused.contains(part), "{url}: {refused}");
+        let error = refusal(checker().url("webhook", url));
+        assert!(error.starts_with("webhook.url: "), "{error}");
+        assert!(error.contains(part), "{url}: {error}");
     }
     let long = format!("https://example.com/{}", "x".repeat(URL_MAX));
     assert!(refusal(checker().url("webhook", &long)).contains("at most 2048"));
@@ -72,17 +72,17 @@ fn addresses_in_allowed_networks_are_accepted() {
 
 #[test]
 fn a_missing_signing_secret_is_generated() {
-    let (sealed, made) = checker().webhook_secret(None, [7; 32]).unwrap();
-    let made = made.unwrap();
-    assert!(check_secret(&made).is_ok(), "{made}");
-    assert_eq!(*checker().key.unseal_text(&sealed.0).unwrap(), made);
+    let (sealed, generated) = checker().webhook_secret(None, [7; 32]).unwrap();
+    let generated = generated.unwrap();
+    assert!(check_secret(&generated).is_ok(), "{generated}");
+    assert_eq!(*checker().key.unseal_text(&sealed.0).unwrap(), generated);
 }
 
 #[test]
 fn an_invalid_signing_secret_is_rejected() {
     let good = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-    let (_, made) = checker().webhook_secret(Some(good), [7; 32]).unwrap();
-    assert_eq!(made, None);
+    let (_, generated) = checker().webhook_secret(Some(good), [7; 32]).unwrap();
+    assert_eq!(generated, None);
     for bad in [
         "",
         "whsec_",
@@ -90,13 +90,13 @@ fn an_invalid_signing_secret_is_rejected() {
         "whsec_!!!!",
         "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
     ] {
-        let refused = refusal(checker().webhook_secret(Some(bad), [7; 32]));
+        let error = refusal(checker().webhook_secret(Some(bad), [7; 32]));
         assert!(
-            refused.contains("whsec_ followed by 24 to 64 bytes in base64"),
-            "{refused}"
+            error.contains("whsec_ followed by 24 to 64 bytes in base64"),
+            "{error}"
         );
         assert!(
-            bad.len() < 8 || !refused.contains(bad),
+            bad.len() < 8 || !error.contains(bad),
             "no secret in a message"
         );
     }
@@ -107,9 +107,9 @@ fn recipients_are_all_validated_and_deduplicated() {
     let to = |list: &[&str]| list.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>();
     let kept = checker().email(&to(&["ops@example.com", " OPS@example.com "]));
     assert_eq!(kept.unwrap(), ["ops@example.com"]);
-    let refused = refusal(checker().email(&to(&["no", "a@b@c", "x@example.com\r\nBcc: y@z.org"])));
+    let error = refusal(checker().email(&to(&["no", "a@b@c", "x@example.com\r\nBcc: y@z.org"])));
     assert_eq!(
-        refused
+        error
             .lines()
             .filter(|l| l.contains("is not a valid email"))
             .count(),
@@ -124,17 +124,17 @@ fn email_without_an_smtp_server_is_rejected_with_example_settings() {
         mail: None,
         ..checker()
     };
-    let refused = refusal(without.email(&["ops@example.com".to_owned()]));
-    assert!(refused.contains("VIGILMON_SMTP_URL=smtp://"), "{refused}");
-    assert!(refused.contains("VIGILMON_SMTP_FROM="), "{refused}");
+    let error = refusal(without.email(&["ops@example.com".to_owned()]));
+    assert!(error.contains("VIGILMON_SMTP_URL=smtp://"), "{error}");
+    assert!(error.contains("VIGILMON_SMTP_FROM="), "{error}");
 }
 
 #[test]
 fn a_url_error_has_the_channel_type_in_its_field() {
     for kind in ["webhook", "slack", "discord"] {
-        let refused = refusal(checker().url(kind, "nowhere"));
+        let error = refusal(checker().url(kind, "nowhere"));
         assert_eq!(
-            refused,
+            error,
             format!("{kind}.url: is not a valid URL; use an http:// or https:// URL")
         );
     }
@@ -147,15 +147,15 @@ async fn an_address_unsupported_by_the_smtp_server_is_rejected_with_cause_and_re
         mail: Some(smtp(relay.port)),
         ..checker()
     };
-    let asked = tokio::task::spawn_blocking(move || {
+    let task = tokio::task::spawn_blocking(move || {
         let kept =
             checker.email(&["Ops@Bücher.example", "ops@xn--bcher-kva.example"].map(str::to_owned));
         assert_eq!(kept.unwrap(), ["Ops@Bücher.example"]);
         refusal(checker.email(&["käthe@example.com".to_owned()]))
     });
-    let refused = asked.await.unwrap();
-    assert!(refused.contains("does not support SMTPUTF8"), "{refused}");
-    assert!(refused.contains("an ASCII address"), "{refused}");
+    let error = task.await.unwrap();
+    assert!(error.contains("does not support SMTPUTF8"), "{error}");
+    assert!(error.contains("an ASCII address"), "{error}");
 }
 
 #[test]
@@ -165,10 +165,10 @@ fn a_url_without_a_scheme_is_rejected_with_a_remedy() {
         "hooks.example.com:9000/x",
         "localhost:9000/x",
     ] {
-        let refused = refusal(checker().url("webhook", url));
-        let said = "webhook.url: is not a valid URL; prefix it with https://, or with http:// if \
+        let error = refusal(checker().url("webhook", url));
+        let expected = "webhook.url: is not a valid URL; prefix it with https://, or with http:// if \
             the server has no TLS";
-        assert_eq!(refused, said, "{url}");
+        assert_eq!(error, expected, "{url}");
     }
 }
 

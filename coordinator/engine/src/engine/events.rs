@@ -292,8 +292,8 @@ mod tests {
 
     async fn publish(events: &Events, stores: &Stores, n: i64) {
         let changes = vec![Change::SetRevision(1), event(n)];
-        let underway = events.begin(&changes).unwrap();
-        underway.committed(stores.state.commit(changes).await.unwrap());
+        let in_flight = events.begin(&changes).unwrap();
+        in_flight.committed(stores.state.commit(changes).await.unwrap());
     }
 
     fn seconds(events: &[EventRecord]) -> Vec<i64> {
@@ -363,9 +363,9 @@ mod tests {
             unreachable!()
         };
         (own.project, own.at) = (project, Time::from_secs(2));
-        let underway = live.begin(&changes).unwrap();
+        let in_flight = live.begin(&changes).unwrap();
         let commit = stores.state.commit(changes).await.unwrap();
-        underway.committed(commit);
+        in_flight.committed(commit);
         for events in [live, Events::new(commit)] {
             let watcher = Watcher::from(&events, &stores, project, Some(PendingId::START));
             assert_eq!(seconds(&watcher.await.unwrap().next().await.unwrap()), [2]);

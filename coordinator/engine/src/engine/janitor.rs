@@ -185,8 +185,8 @@ mod tests {
         sleep(SWEEP_INTERVAL * 2).await;
     }
 
-    async fn has_marks_before(scene: &Fixture, time: Time) -> bool {
-        let marks = scene.stores.history.marks(time - HOLD).await.unwrap();
+    async fn has_marks_before(fixture: &Fixture, time: Time) -> bool {
+        let marks = fixture.stores.history.marks(time - HOLD).await.unwrap();
         marks
             .iter()
             .any(|mark| mark.from <= time && mark.to.is_some())
@@ -194,48 +194,48 @@ mod tests {
 
     #[tokio::test]
     async fn an_untrusted_project_keeps_only_its_newest_closed_incidents_in_the_state() {
-        let scene = Fixture::start().await;
+        let fixture = Fixture::start().await;
         let project = Project {
             id: ProjectId::from_bytes([1; 16]),
             name: ProjectName::parse("acme").unwrap(),
             trusted: false,
             ..Project::default_project()
         };
-        scene.engine.create_project(by(), project).await.unwrap();
+        fixture.engine.create_project(by(), project).await.unwrap();
         let total = UNTRUSTED_CLOSED_MAX + 2;
         for (name, in_state) in [("default", total), ("acme", UNTRUSTED_CLOSED_MAX)] {
-            let engine = scene.engine.in_project(name).unwrap();
+            let engine = fixture.engine.in_project(name).unwrap();
             for _ in 0..total {
                 let draft = HeartbeatDraft {
                     name: Some("job".to_owned()),
                     ..every(3600)
                 };
                 let job = engine.create_heartbeat(by(), draft, token_of(name)).await;
-                scene.ping(job.unwrap().id, Signal::Fail).await;
-                scene.settle().await;
+                fixture.ping(job.unwrap().id, Signal::Fail).await;
+                fixture.settle().await;
                 engine.remove_heartbeat(by(), "job", None).await.unwrap();
-                scene.clock.advance(Duration::from_millis(1));
+                fixture.clock.advance(Duration::from_millis(1));
             }
-            sweep(&engine.context, false, scene.now()).await.unwrap();
+            sweep(&engine.context, false, fixture.now()).await.unwrap();
             assert_eq!(engine.incidents(false).len(), in_state, "{name}");
             let listed = engine.incidents_behind(None, None, false, total + 1);
             assert_eq!(listed.await.unwrap().len(), total, "{name}");
         }
-        scene.stop().await;
+        fixture.stop().await;
     }
 
     #[tokio::test]
     async fn paging_returns_archived_incidents_that_opened_in_the_same_millisecond() {
-        let scene = Fixture::start().await;
+        let fixture = Fixture::start().await;
         for number in 0..40 {
-            let job = scene.create(&format!("job-{number}"), every(3600)).await;
-            scene.ping(job, Signal::Fail).await;
-            scene.settle().await;
-            scene.ping(job, Signal::Success).await;
-            scene.settle().await;
+            let job = fixture.create(&format!("job-{number}"), every(3600)).await;
+            fixture.ping(job, Signal::Fail).await;
+            fixture.settle().await;
+            fixture.ping(job, Signal::Success).await;
+            fixture.settle().await;
         }
-        let engine = &scene.engine;
-        let later = scene.now() + ARCHIVE_AFTER * 2;
+        let engine = &fixture.engine;
+        let later = fixture.now() + ARCHIVE_AFTER * 2;
         sweep(&engine.context, false, later).await.unwrap();
         assert!(engine.incidents(false).is_empty());
         let (mut place, mut listed) = (None, 0);
@@ -247,23 +247,23 @@ mod tests {
             listed += page.len();
         }
         assert_eq!(listed, 40);
-        scene.stop().await;
+        fixture.stop().await;
     }
 
     #[tokio::test(start_paused = true)]
     async fn observed_time_survives_a_clock_that_is_briefly_wrong() {
-        let scene = Fixture::start().await;
-        let job = scene.create("job", every(86_400)).await;
-        scene.ping(job, Signal::Success).await;
-        let from = scene.now();
+        let fixture = Fixture::start().await;
+        let job = fixture.create("job", every(86_400)).await;
+        fixture.ping(job, Signal::Success).await;
+        let from = fixture.now();
         for _ in 0..5 {
             run_periodic_tasks().await;
-            scene.clock.advance(SWEEP_INTERVAL);
+            fixture.clock.advance(SWEEP_INTERVAL);
         }
         let to = from + SWEEP_INTERVAL * 3;
         let observed = async || {
-            let job = scene.engine.watched("job").unwrap();
-            let uptime = scene.engine.uptime(&[job], Span { from, to }).await;
+            let job = fixture.engine.watched("job").unwrap();
+            let uptime = fixture.engine.uptime(&[job], Span { from, to }).await;
             uptime.unwrap()[0].observed
         };
         let before = observed().await;
@@ -271,27 +271,27 @@ mod tests {
 
         let jump = i64::try_from(TWO_YEARS.as_millis()).unwrap();
         for step in [jump, -jump] {
-            scene.clock.step(step);
+            fixture.clock.step(step);
             run_periodic_tasks().await;
         }
-        assert!(has_marks_before(&scene, from).await);
+        assert!(has_marks_before(&fixture, from).await);
         assert_eq!(observed().await, before);
-        scene.stop().await;
+        fixture.stop().await;
     }
 
     #[tokio::test(start_paused = true)]
     async fn retention_waits_a_day_after_a_jump_across_restarts() {
-        let mut scene = Fixture::start().await;
-        let started = scene.now();
+        let mut fixture = Fixture::start().await;
+        let started = fixture.now();
         run_periodic_tasks().await;
         for downtime in [TWO_YEARS, SWEEP_INTERVAL] {
-            scene = scene.restart(downtime).await;
+            fixture = fixture.restart(downtime).await;
             run_periodic_tasks().await;
-            assert!(has_marks_before(&scene, started).await);
+            assert!(has_marks_before(&fixture, started).await);
         }
-        scene.clock.advance(HOLD);
+        fixture.clock.advance(HOLD);
         run_periodic_tasks().await;
-        assert!(!has_marks_before(&scene, started).await);
-        scene.stop().await;
+        assert!(!has_marks_before(&fixture, started).await);
+        fixture.stop().await;
     }
 }

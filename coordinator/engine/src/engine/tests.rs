@@ -41,15 +41,15 @@ struct Agent {
 }
 
 impl Agent {
-    /// The checks that it was asked for since the last look.
+    /// The checks that were requested from the agent since the last call.
     fn asked(&mut self) -> Vec<CheckNow> {
-        let mut asked = Vec::new();
+        let mut requests = Vec::new();
         while let Ok(message) = self.inbox.try_recv() {
             if let ToAgent::CheckNow(check) = message {
-                asked.push(check);
+                requests.push(check);
             }
         }
-        asked
+        requests
     }
 }
 
@@ -63,10 +63,10 @@ struct World {
 
 impl World {
     async fn start(draft: MonitorDraft) -> Self {
-        let scene = Fixture::start().await;
+        let fixture = Fixture::start().await;
         let mut agents = Vec::new();
         for region in REGIONS {
-            agents.push(connect(&scene, region, 1).await);
+            agents.push(connect(&fixture, region, 1).await);
         }
         let draft = MonitorDraft {
             name: Some("api".to_owned()),
@@ -79,24 +79,24 @@ impl World {
             ),
             ..draft
         };
-        let made = scene.engine.create_monitor(by(), draft).await.unwrap();
+        let created = fixture.engine.create_monitor(by(), draft).await.unwrap();
         Self {
-            scene,
+            scene: fixture,
             agents,
-            monitor: made.id,
-            meaning: made.spec.meaning(),
+            monitor: created.id,
+            meaning: created.spec.meaning(),
         }
     }
 
-    /// The coordinator and all agents start again: nobody remembers what was seen.
+    /// Restarts the coordinator and all agents, which discards their in-memory results.
     async fn restart(self) -> Self {
-        let scene = self.scene.restart(secs(5)).await;
+        let fixture = self.scene.restart(secs(5)).await;
         let mut agents = Vec::new();
         for region in REGIONS {
-            agents.push(connect(&scene, region, 1).await);
+            agents.push(connect(&fixture, region, 1).await);
         }
         Self {
-            scene,
+            scene: fixture,
             agents,
             ..self
         }
@@ -123,11 +123,11 @@ impl World {
         stored.await.unwrap().durable().await.unwrap();
     }
 
-    /// Every 30 s the agents see this, for so long.
-    async fn pass_seeing(&self, span: Duration, sees: &[Outcome]) {
+    /// Advances the clock by `span` while each agent reports its outcome every 30 s.
+    async fn pass_seeing(&self, span: Duration, outcomes: &[Outcome]) {
         let until = self.scene.now() + span;
         while self.scene.now() < until {
-            for (agent, outcome) in sees.iter().enumerate() {
+            for (agent, outcome) in outcomes.iter().enumerate() {
                 self.hear(agent, outcome).await;
             }
             self.scene.clock.advance(secs(30));
@@ -146,14 +146,14 @@ impl World {
     }
 }
 
-async fn connect(scene: &Fixture, region: &str, number: u8) -> Agent {
+async fn connect(fixture: &Fixture, region: &str, number: u8) -> Agent {
     let region = Region::parse(region).unwrap();
-    let made = scene
+    let created = fixture
         .engine
         .create_agent_token(by(), region.clone(), String::new(), None)
         .await;
     let arrival = Arrival {
-        token: made.unwrap().0.id,
+        token: created.unwrap().0.id,
         name: Name::parse(&format!("{region}-{number}")).unwrap(),
         region: region.clone(),
         boot: BootId::from_bytes([number; 16]),
@@ -163,7 +163,7 @@ async fn connect(scene: &Fixture, region: &str, number: u8) -> Agent {
     };
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    scene.engine.connect(arrival, sender).await.unwrap();
+    fixture.engine.connect(arrival, sender).await.unwrap();
     Agent { id, region, inbox }
 }
 

@@ -14,15 +14,15 @@ fn refusal(url: &str, from: &str) -> String {
 
 #[test]
 fn an_ehlo_name_is_a_host_name_or_a_bracketed_address() {
-    for good in [
+    for valid in [
         "mail.example.org",
         "mail",
         "[192.0.2.1]",
         "[IPv6:2001:db8::1]",
     ] {
-        assert!(Hello::parse(good).is_some(), "{good}");
+        assert!(Hello::parse(valid).is_some(), "{valid}");
     }
-    for bad in [
+    for invalid in [
         "",
         "a b",
         "a..b",
@@ -33,7 +33,7 @@ fn an_ehlo_name_is_a_host_name_or_a_bracketed_address() {
         "db_1.example",
         "a\r\nMAIL",
     ] {
-        assert!(Hello::parse(bad).is_none(), "{bad}");
+        assert!(Hello::parse(invalid).is_none(), "{invalid}");
     }
 }
 
@@ -87,14 +87,11 @@ fn invalid_smtp_settings_are_rejected_with_all_problems() {
         ("smtp://h?starttls=1", "`starttls`"),
         ("smtp://h/inbox", "`/inbox`"),
     ] {
-        let refused = refusal(url, "vigilmon@example.org");
-        assert!(
-            refused.starts_with("VIGILMON_SMTP_URL: "),
-            "{url}: {refused}"
-        );
-        assert!(refused.contains(part), "{url}: {refused}");
-        assert_eq!(refused.matches("VIGILMON_SMTP_URL").count(), 1, "{refused}");
-        assert!(!refused.contains("hunter"), "{url}: {refused}");
+        let error = refusal(url, "vigilmon@example.org");
+        assert!(error.starts_with("VIGILMON_SMTP_URL: "), "{url}: {error}");
+        assert!(error.contains(part), "{url}: {error}");
+        assert_eq!(error.matches("VIGILMON_SMTP_URL").count(), 1, "{error}");
+        assert!(!error.contains("hunter"), "{url}: {error}");
     }
     let both = refusal("smtp://u:hunter2@h?tls=maybe", "nobody");
     assert!(both.contains("VIGILMON_SMTP_FROM: `nobody`"), "{both}");

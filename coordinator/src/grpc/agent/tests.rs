@@ -33,10 +33,9 @@ use super::*;
 mod results;
 mod sessions;
 
-/// How long anything may take.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A coordinator of which only the agents' service is open.
+/// A coordinator that serves only the agent service.
 struct House {
     engine: Handle,
     address: SocketAddr,
@@ -44,7 +43,7 @@ struct House {
     servers: Supervisor,
 }
 
-/// An agent that a test steers message by message.
+/// An agent that a test scripts message by message.
 struct Agent {
     client: AgentServiceClient<Channel>,
     token: String,
@@ -101,12 +100,12 @@ impl House {
         }
     }
 
-    async fn token(&self, of: &str) -> (AgentTokenRecord, String) {
-        let by = Actor::coordinator();
-        let made = self
+    async fn token(&self, region_id: &str) -> (AgentTokenRecord, String) {
+        let actor = Actor::coordinator();
+        let created = self
             .engine
-            .create_agent_token(by, region(of), String::new(), None);
-        made.await.unwrap()
+            .create_agent_token(actor, region(region_id), String::new(), None);
+        created.await.unwrap()
     }
 
     async fn monitor(&self, regions: &[&str]) -> MonitorId {
@@ -122,8 +121,8 @@ impl House {
             regions: Some(regions.iter().map(|&r| r.to_owned()).collect()),
             ..MonitorDraft::default()
         };
-        let by = Actor::coordinator();
-        self.engine.create_monitor(by, draft).await.unwrap().id
+        let actor = Actor::coordinator();
+        self.engine.create_monitor(actor, draft).await.unwrap().id
     }
 
     async fn client(&self) -> AgentServiceClient<Channel> {
@@ -146,10 +145,10 @@ impl House {
         })
     }
 
-    /// An agent whose session stands, and what it was welcomed with.
-    async fn agent(&self, token: &str, of: &str, boot: BootId) -> (Agent, Welcome) {
+    /// Establishes a session and returns the agent with its `Welcome`.
+    async fn agent(&self, token: &str, region_id: &str, boot: BootId) -> (Agent, Welcome) {
         let mut agent = self.dial(token).await.unwrap();
-        agent.hello(of, boot).await;
+        agent.hello(region_id, boot).await;
         let CoordinatorMessage::Welcome(welcome) = agent.next().await else {
             panic!("a welcome comes first")
         };
@@ -175,14 +174,14 @@ impl Agent {
         self.out.send(wire).await.unwrap();
     }
 
-    async fn hello(&self, of: &str, boot: BootId) {
+    async fn hello(&self, region_id: &str, boot: BootId) {
         let hello = AgentMessage::Hello(Hello {
             name: Name::parse("probe-1").unwrap(),
             boot,
             build: "0.1.0".to_owned(),
             protocols: PROTOCOLS,
             capabilities: vec!["http".to_owned()],
-            region: region(of),
+            region: region(region_id),
             have: None,
             waiting: Waiting::default(),
             clock: self.clock.now(),
@@ -233,7 +232,7 @@ impl Agent {
         self.try_next().await.unwrap().expect("the stream goes on")
     }
 
-    /// The next message that `wanted` takes; others pass by.
+    /// Skips messages until the closure returns a value.
     async fn until<T>(&mut self, wanted: impl Fn(CoordinatorMessage) -> Option<T>) -> T {
         loop {
             if let Some(found) = wanted(self.next().await) {

@@ -16,63 +16,77 @@ use vigilmon_proto::codec::BytesCodec;
 
 #[tokio::test]
 async fn a_token_cannot_have_the_name_of_a_built_in_actor() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     for name in ["coordinator", "slug ping"] {
-        let by = Actor {
+        let actor = Actor {
             name: "tester".to_owned(),
         };
-        let made = scene.engine.create_api_token(by, NewApiToken::admin(name));
-        let refused = made.await.unwrap_err();
-        assert!(matches!(refused, CommandError::Exists { .. }), "{refused}");
+        let created = fixture
+            .engine
+            .create_api_token(actor, NewApiToken::admin(name));
+        let rejected = created.await.unwrap_err();
+        assert!(
+            matches!(rejected, CommandError::Exists { .. }),
+            "{rejected}"
+        );
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn every_call_except_health_requires_a_valid_token() {
-    let scene = Fixture::start().await;
-    let mut bare = MonitorServiceClient::new(scene.channel.clone());
+    let fixture = Fixture::start().await;
+    let mut anonymous = MonitorServiceClient::new(fixture.channel.clone());
     let list = v1::ListMonitorsRequest::default();
-    let refused = bare.list_monitors(list.clone()).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Unauthenticated);
-    let mut wrong = MonitorServiceClient::new(scene.with_token("vtk_wrong"));
+    let rejected = anonymous.list_monitors(list.clone()).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::Unauthenticated);
+    let mut invalid = MonitorServiceClient::new(fixture.with_token("vtk_wrong"));
     assert_eq!(
-        wrong.list_monitors(list.clone()).await.unwrap_err().code(),
+        invalid
+            .list_monitors(list.clone())
+            .await
+            .unwrap_err()
+            .code(),
         Code::Unauthenticated
     );
 
-    let mut health = tonic_health::pb::health_client::HealthClient::new(scene.channel.clone());
+    let mut health = tonic_health::pb::health_client::HealthClient::new(fixture.channel.clone());
     let check = tonic_health::pb::HealthCheckRequest {
         service: String::new(),
     };
     assert_eq!(health.check(check).await.unwrap().into_inner().status, 1);
 
-    let mut agents = AgentServiceClient::new(scene.channel.clone());
-    let answer = agents.session(tokio_stream::empty()).await.unwrap_err();
+    let mut agents = AgentServiceClient::new(fixture.channel.clone());
+    let response = agents.session(tokio_stream::empty()).await.unwrap_err();
     assert_eq!(
-        answer.message(),
+        response.message(),
         "reached",
         "agents bring tokens of their own"
     );
 
-    let mut good = MonitorServiceClient::new(scene.authorized());
+    let mut authorized = MonitorServiceClient::new(fixture.authorized());
     assert!(
-        good.list_monitors(list.clone())
+        authorized
+            .list_monitors(list.clone())
             .await
             .unwrap()
             .into_inner()
             .monitors
             .is_empty()
     );
-    let elsewhere = v1::ListMonitorsRequest {
+    let other_project = v1::ListMonitorsRequest {
         project: "other".to_owned(),
         ..list
     };
     assert_eq!(
-        good.list_monitors(elsewhere).await.unwrap_err().code(),
+        authorized
+            .list_monitors(other_project)
+            .await
+            .unwrap_err()
+            .code(),
         Code::PermissionDenied
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
@@ -82,25 +96,25 @@ async fn reflection_is_served_to_authenticated_callers() {
     use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
     use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let ask = || {
         tokio_stream::once(ServerReflectionRequest {
             host: String::new(),
             message_request: Some(MessageRequest::ListServices(String::new())),
         })
     };
-    let mut bare = ServerReflectionClient::new(scene.channel.clone());
-    let refused = bare.server_reflection_info(ask()).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Unauthenticated);
-    let mut good = ServerReflectionClient::new(scene.authorized());
-    let mut answers = good
+    let mut anonymous = ServerReflectionClient::new(fixture.channel.clone());
+    let rejected = anonymous.server_reflection_info(ask()).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::Unauthenticated);
+    let mut authorized = ServerReflectionClient::new(fixture.authorized());
+    let mut responses = authorized
         .server_reflection_info(ask())
         .await
         .unwrap()
         .into_inner();
-    let answer = answers.message().await.unwrap().unwrap();
-    let Some(MessageResponse::ListServicesResponse(list)) = answer.message_response else {
-        panic!("not a list: {answer:?}");
+    let response = responses.message().await.unwrap().unwrap();
+    let Some(MessageResponse::ListServicesResponse(list)) = response.message_response else {
+        panic!("not a list: {response:?}");
     };
     let names: Vec<&str> = list
         .service
@@ -108,7 +122,7 @@ async fn reflection_is_served_to_authenticated_callers() {
         .map(|service| service.name.as_str())
         .collect();
     assert!(names.contains(&"vigilmon.v1.MonitorService"), "{names:?}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 // The least privileged role for every RPC. It is written out here so that a
@@ -179,8 +193,8 @@ fn public_rpcs() -> BTreeMap<String, Option<u32>> {
     rpcs
 }
 
-async fn call(scene: &Fixture, token: &str, rpc: &str, request: Vec<u8>) -> Code {
-    let mut client = tonic::client::Grpc::new(scene.with_token(token));
+async fn call(fixture: &Fixture, token: &str, rpc: &str, request: Vec<u8>) -> Code {
+    let mut client = tonic::client::Grpc::new(fixture.with_token(token));
     client.ready().await.unwrap();
     let path = format!("/vigilmon.v1.{rpc}").parse().unwrap();
     let request = tonic::Request::new(request.into());
@@ -190,7 +204,7 @@ async fn call(scene: &Fixture, token: &str, rpc: &str, request: Vec<u8>) -> Code
 
 #[tokio::test]
 async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let levels = [
         (Role::Viewer, VIEWER_RPCS),
         (Role::Editor, EDITOR_RPCS),
@@ -211,10 +225,10 @@ async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
             role,
             ..NewApiToken::admin(role.as_str())
         };
-        let created = scene.engine.create_api_token(Actor::coordinator(), token);
+        let created = fixture.engine.create_api_token(Actor::coordinator(), token);
         let (_, token) = created.await.unwrap();
         for (rpc, project_field) in &rpcs {
-            let code = call(&scene, &token, rpc, Vec::new()).await;
+            let code = call(&fixture, &token, rpc, Vec::new()).await;
             let expected: &[Code] = match allowed.contains(&rpc.as_str()) {
                 false => &[Code::PermissionDenied],
                 true if rpc.starts_with("DemoService/") => &[Code::Unimplemented],
@@ -225,16 +239,22 @@ async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
             if let Some(number) = project_field {
                 let mut request = Vec::new();
                 prost::encoding::string::encode(*number, &"other".to_owned(), &mut request);
-                let code = call(&scene, &token, rpc, request).await;
+                let code = call(&fixture, &token, rpc, request).await;
                 assert_eq!(code, Code::PermissionDenied, "{role:?} {rpc}");
             }
         }
     }
     for rpc in rpcs.keys() {
-        let code = call(&scene, "vtk_unknown", rpc, Vec::new()).await;
+        let code = call(&fixture, "vtk_unknown", rpc, Vec::new()).await;
         assert_eq!(code, Code::Unauthenticated, "{rpc}");
     }
-    let unknown = call(&scene, &scene.token, "MonitorService/Unknown", Vec::new()).await;
+    let unknown = call(
+        &fixture,
+        &fixture.token,
+        "MonitorService/Unknown",
+        Vec::new(),
+    )
+    .await;
     assert_eq!(unknown, Code::Unimplemented);
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -12,8 +12,8 @@ use super::fixture::{self, Fixture};
 
 #[tokio::test]
 async fn a_channel_never_shows_its_secrets_again() {
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
     let webhook = |url: &str, secret: &str| {
         v1::channel::Kind::Webhook(v1::WebhookChannel {
             url: url.to_owned(),
@@ -30,9 +30,9 @@ async fn a_channel_never_shows_its_secrets_again() {
         channel: Some(hook(webhook("https://example.com/hidden", ""))),
         ..Default::default()
     };
-    let made = channels.create_channel(request).await.unwrap().into_inner();
-    let Some(v1::channel::Kind::Webhook(shown)) = made.kind else {
-        panic!("{made:?}");
+    let created = channels.create_channel(request).await.unwrap().into_inner();
+    let Some(v1::channel::Kind::Webhook(shown)) = created.kind else {
+        panic!("{created:?}");
     };
     assert_eq!(shown.url, "…");
     let is_shown = shown.secret.starts_with("whsec_");
@@ -45,7 +45,7 @@ async fn a_channel_never_shows_its_secrets_again() {
     assert_eq!(shown.kind, Some(webhook("…", "…")));
     assert_eq!(shown.target, "https://example.com/…");
 
-    let before = scene
+    let before = fixture
         .engine
         .directory()
         .read()
@@ -61,7 +61,7 @@ async fn a_channel_never_shows_its_secrets_again() {
         ..Default::default()
     };
     channels.update_channel(update).await.unwrap();
-    let after = scene
+    let after = fixture
         .engine
         .directory()
         .read()
@@ -81,17 +81,20 @@ async fn a_channel_never_shows_its_secrets_again() {
         }),
         ..Default::default()
     };
-    let refused = channels.create_channel(bad).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    assert!(refused.message().starts_with("webhook.url: "), "{refused}");
-    scene.stop().await;
+    let rejected = channels.create_channel(bad).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    assert!(
+        rejected.message().starts_with("webhook.url: "),
+        "{rejected}"
+    );
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_route_refers_to_channels_by_name() {
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
-    let mut routes = RouteServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
+    let mut routes = RouteServiceClient::new(fixture.authorized());
     let to = v1::EmailChannel {
         to: vec!["ops@example.com".to_owned()],
     };
@@ -114,18 +117,18 @@ async fn a_route_refers_to_channels_by_name() {
         }),
         ..Default::default()
     };
-    let refused = routes.create_route(route("nobody")).await.unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
-    let made = routes
+    let rejected = routes.create_route(route("nobody")).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
+    let created = routes
         .create_route(route("mail"))
         .await
         .unwrap()
         .into_inner();
-    assert_eq!(made.to, ["mail"]);
+    assert_eq!(created.to, ["mail"]);
     let update = v1::UpdateRouteRequest {
         r#ref: "critical".to_owned(),
         route: Some(v1::Route {
-            etag: made.etag.clone(),
+            etag: created.etag.clone(),
             ..Default::default()
         }),
         update_mask: Some(prost_types::FieldMask {
@@ -134,7 +137,7 @@ async fn a_route_refers_to_channels_by_name() {
         ..Default::default()
     };
     let changed = routes.update_route(update).await.unwrap().into_inner();
-    assert!(changed.scopes.is_empty() && changed.severities == made.severities);
+    assert!(changed.scopes.is_empty() && changed.severities == created.severities);
     let in_use = v1::DeleteChannelRequest {
         r#ref: "mail".to_owned(),
         ..Default::default()
@@ -145,21 +148,21 @@ async fn a_route_refers_to_channels_by_name() {
     );
     let stale = v1::DeleteRouteRequest {
         r#ref: "critical".to_owned(),
-        etag: made.etag,
+        etag: created.etag,
         ..Default::default()
     };
     assert_eq!(
         routes.delete_route(stale).await.unwrap_err().code(),
         Code::Aborted
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
     use v1::channel::Kind;
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
     let slack = |url: &str| {
         let url = url.to_owned();
         Kind::Slack(v1::SlackChannel { url })
@@ -173,7 +176,7 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
         kind: Some(kind),
         ..Default::default()
     };
-    for (name, given, shown, bad) in [
+    for (name, valid, shown, bad) in [
         (
             "slack",
             slack("https://example.com/T0"),
@@ -191,12 +194,12 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
             channel: Some(named(name, kind)),
             ..Default::default()
         };
-        let refused = channels.create_channel(create(bad)).await.unwrap_err();
+        let rejected = channels.create_channel(create(bad)).await.unwrap_err();
         let field = format!("{name}.url: ");
-        assert!(refused.message().starts_with(&field), "{refused}");
-        let made = channels.create_channel(create(given)).await.unwrap();
-        assert_eq!(made.into_inner().kind, Some(shown.clone()));
-        let before = scene
+        assert!(rejected.message().starts_with(&field), "{rejected}");
+        let created = channels.create_channel(create(valid)).await.unwrap();
+        assert_eq!(created.into_inner().kind, Some(shown.clone()));
+        let before = fixture
             .engine
             .directory()
             .read()
@@ -212,7 +215,7 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
             ..Default::default()
         };
         channels.update_channel(update).await.unwrap();
-        let after = scene
+        let after = fixture
             .engine
             .directory()
             .read()
@@ -221,22 +224,25 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
             .clone();
         assert_eq!(after.kind, before.kind, "a mask keeps what is stored");
     }
-    // Of another kind, a mask stands for nothing that is stored.
+    // If the channel type changes, the mask does not refer to any stored secret.
     let update = v1::UpdateChannelRequest {
         r#ref: "slack".to_owned(),
         channel: Some(named("slack", discord("…"))),
         ..Default::default()
     };
-    let refused = channels.update_channel(update).await.unwrap_err();
-    assert!(refused.message().starts_with("discord.url: "), "{refused}");
-    scene.stop().await;
+    let rejected = channels.update_channel(update).await.unwrap_err();
+    assert!(
+        rejected.message().starts_with("discord.url: "),
+        "{rejected}"
+    );
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn routing_explains_escalation_steps_and_unmatched_routes() {
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
-    let mut routes = RouteServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
+    let mut routes = RouteServiceClient::new(fixture.authorized());
     for name in ["mail", "on-call"] {
         let to = v1::EmailChannel {
             to: vec!["ops@example.com".to_owned()],
@@ -265,46 +271,46 @@ async fn routing_explains_escalation_steps_and_unmatched_routes() {
         ..Default::default()
     };
     let twice = route(vec![step(300, "mail")]);
-    let refused = routes.create_route(twice).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
+    let rejected = routes.create_route(twice).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
     assert!(
-        refused
+        rejected
             .message()
             .contains("`mail` is already notified before"),
-        "{refused}"
+        "{rejected}"
     );
-    let timeless = v1::RouteStep {
+    let without_delay = v1::RouteStep {
         after: None,
         to: vec!["on-call".to_owned()],
     };
-    let refused = routes
-        .create_route(route(vec![timeless]))
+    let rejected = routes
+        .create_route(route(vec![without_delay]))
         .await
         .unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
+    assert_eq!(rejected.code(), Code::InvalidArgument);
 
-    let made = routes.create_route(route(vec![step(300, "on-call")])).await;
-    assert_eq!(made.unwrap().into_inner().then, [step(300, "on-call")]);
+    let created = routes.create_route(route(vec![step(300, "on-call")])).await;
+    assert_eq!(created.unwrap().into_inner().then, [step(300, "on-call")]);
     let in_use = v1::DeleteChannelRequest {
         r#ref: "on-call".to_owned(),
         ..Default::default()
     };
-    let refused = channels.delete_channel(in_use).await.unwrap_err();
-    assert!(refused.message().contains("route `all`"), "{refused}");
+    let rejected = channels.delete_channel(in_use).await.unwrap_err();
+    assert!(rejected.message().contains("route `all`"), "{rejected}");
 
     let unknown = v1::ExplainRequest {
         monitor: "nothing".to_owned(),
         ..Default::default()
     };
-    let refused = routes.explain(unknown).await.unwrap_err();
-    assert_eq!(refused.code(), Code::NotFound);
-    scene.stop().await;
+    let rejected = routes.explain(unknown).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::NotFound);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_url_of_another_service_is_rejected_unless_already_stored() {
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
     let url = "https://hooks.slack.com/services/T0/B0/x";
     let hook = v1::Channel {
         name: "hook".to_owned(),
@@ -319,10 +325,10 @@ async fn a_url_of_another_service_is_rejected_unless_already_stored() {
         channel: Some(hook.clone()),
         ..Default::default()
     };
-    let refused = channels.create_channel(create).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    assert!(refused.message().contains("--slack"), "{refused}");
-    assert!(!refused.message().contains("T0"), "{refused}");
+    let rejected = channels.create_channel(create).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    assert!(rejected.message().contains("--slack"), "{rejected}");
+    assert!(!rejected.message().contains("T0"), "{rejected}");
 
     let kind = ChannelKind::Webhook {
         shown: "https://hooks.slack.com/…".to_owned(),
@@ -332,8 +338,8 @@ async fn a_url_of_another_service_is_rejected_unless_already_stored() {
         headers: [].into(),
     };
     let name = Name::parse("hook").unwrap();
-    let by = Actor::coordinator();
-    let stored = scene.engine.create_channel(by, name, kind, None).await;
+    let actor = Actor::coordinator();
+    let stored = fixture.engine.create_channel(actor, name, kind, None).await;
     stored.unwrap();
     let update = v1::UpdateChannelRequest {
         r#ref: "hook".to_owned(),
@@ -341,5 +347,5 @@ async fn a_url_of_another_service_is_rejected_unless_already_stored() {
         ..Default::default()
     };
     channels.update_channel(update).await.unwrap();
-    scene.stop().await;
+    fixture.stop().await;
 }

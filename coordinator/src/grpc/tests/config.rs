@@ -16,8 +16,8 @@ type Client = ConfigServiceClient<
     tonic::service::interceptor::InterceptedService<tonic::transport::Channel, Bearer>,
 >;
 
-fn client(scene: &Fixture) -> Client {
-    ConfigServiceClient::new(scene.authorized())
+fn client(fixture: &Fixture) -> Client {
+    ConfigServiceClient::new(fixture.authorized())
         .max_decoding_message_size(vigilmon_proto::limits::RESPONSE_MAX)
 }
 
@@ -77,23 +77,23 @@ fn plan(configuration: v1::Configuration) -> v1::PlanRequest {
 async fn exported(client: &mut Client) -> v1::Configuration {
     let parts = client.export(v1::ExportRequest::default()).await.unwrap();
     let mut parts = parts.into_inner();
-    let mut whole = v1::Configuration::default();
+    let mut merged = v1::Configuration::default();
     while let Some(part) = parts.next().await {
         let part = part.unwrap();
-        whole.regions.extend(part.regions);
-        whole.channels.extend(part.channels);
-        whole.routes.extend(part.routes);
-        whole.monitors.extend(part.monitors);
-        whole.heartbeats.extend(part.heartbeats);
-        whole.status_pages.extend(part.status_pages);
+        merged.regions.extend(part.regions);
+        merged.channels.extend(part.channels);
+        merged.routes.extend(part.routes);
+        merged.monitors.extend(part.monitors);
+        merged.heartbeats.extend(part.heartbeats);
+        merged.status_pages.extend(part.status_pages);
     }
-    whole
+    merged
 }
 
 #[tokio::test]
 async fn an_export_of_several_parts_has_every_monitor_once() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let url = format!("https://example.com/{}", "a/".repeat(900));
     let count = vigilmon_proto::limits::PAGE_BYTES / url.len() + 1;
     let names: Vec<String> = (0..count).map(|n| format!("m{n:04}")).collect();
@@ -110,58 +110,62 @@ async fn an_export_of_several_parts_has_every_monitor_once() {
     let all = exported(&mut client).await;
     assert_eq!((all.channels.len(), all.routes.len()), (1, 1));
     assert!(all.monitors.iter().map(|it| &it.name).eq(&names));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_second_apply_changes_nothing() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let first = client.apply(apply(whole())).await.unwrap().into_inner();
     assert_eq!((first.steps.len(), first.unchanged), (5, 0));
-    let made = &first.secrets[0].secret;
-    assert!(made.starts_with("whsec_"), "{made}");
+    let generated = &first.secrets[0].secret;
+    assert!(generated.starts_with("whsec_"), "{generated}");
 
     let mut again = whole();
-    again.channels = vec![hook("hook", "https://example.com/hook", made)];
+    again.channels = vec![hook("hook", "https://example.com/hook", generated)];
     for configuration in [whole(), again] {
         let second = client.apply(apply(configuration)).await.unwrap();
         let second = second.into_inner();
         assert_eq!((second.steps.len(), second.unchanged), (0, 5));
         assert!(second.secrets.is_empty(), "no secret is made twice");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
-    let scene = Fixture::start().await;
-    client(&scene).apply(apply(whole())).await.unwrap();
+    let fixture = Fixture::start().await;
+    client(&fixture).apply(apply(whole())).await.unwrap();
     let editor = NewApiToken {
         role: Role::Editor,
         ..NewApiToken::admin("edits")
     };
-    let by = Actor::coordinator();
-    let (_, editor) = scene.engine.create_api_token(by, editor).await.unwrap();
-    let mut editor = ConfigServiceClient::new(scene.with_token(&editor));
+    let actor = Actor::coordinator();
+    let (_, editor) = fixture
+        .engine
+        .create_api_token(actor, editor)
+        .await
+        .unwrap();
+    let mut editor = ConfigServiceClient::new(fixture.with_token(&editor));
 
-    let mut wanted = whole();
-    wanted.monitors.push(monitor("shop"));
-    let applied = editor.apply(apply(wanted.clone())).await.unwrap();
+    let mut desired = whole();
+    desired.monitors.push(monitor("shop"));
+    let applied = editor.apply(apply(desired.clone())).await.unwrap();
     assert_eq!(applied.into_inner().steps.len(), 1);
-    wanted.regions[0].display_name = "Elsewhere".to_owned();
-    wanted.monitors.push(monitor("news"));
-    let denied = editor.apply(apply(wanted)).await.unwrap_err();
+    desired.regions[0].display_name = "Elsewhere".to_owned();
+    desired.monitors.push(monitor("news"));
+    let denied = editor.apply(apply(desired)).await.unwrap_err();
     assert_eq!(denied.code(), Code::PermissionDenied);
-    let monitors = scene.engine.configuration().monitors;
+    let monitors = fixture.engine.configuration().monitors;
     assert_eq!(monitors.len(), 3, "nothing of it was applied");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_export_matches_the_stored_configuration() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let mut configuration = whole();
     let secret = v1::HttpSpec {
         url: "https://user:hunter2@example.com/x?key=hunter3".to_owned(),
@@ -182,13 +186,13 @@ async fn an_export_matches_the_stored_configuration() {
     let planned = client.plan(plan(exported)).await.unwrap().into_inner();
     assert_eq!((planned.steps, planned.problems), (vec![], vec![]));
     assert_eq!(planned.unchanged, 5);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let page = |name: &str, shows: &str| v1::StatusPage {
         name: name.to_owned(),
         title: "Acme".to_owned(),
@@ -198,8 +202,8 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
     let mut configuration = whole();
     configuration.status_pages = vec![page("first", "api"), page("second", "web")];
     client.apply(apply(configuration)).await.unwrap();
-    let by = Actor::coordinator();
-    let removed = scene.engine.remove_monitor(by, "web", None).await;
+    let actor = Actor::coordinator();
+    let removed = fixture.engine.remove_monitor(actor, "web", None).await;
     removed.unwrap();
 
     let exported = exported(&mut client).await;
@@ -207,30 +211,30 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
     assert_eq!(pages.collect::<Vec<_>>(), ["first"]);
     let planned = client.plan(plan(exported)).await.unwrap().into_inner();
     assert_eq!((planned.steps, planned.problems), (vec![], vec![]));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn one_bad_monitor_of_fifty_changes_nothing() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let mut configuration = whole();
     configuration.monitors = (0..50).map(|n| monitor(&format!("m{n}"))).collect();
     configuration.monitors[17].spec = Some(api("ftp://example.com"));
-    let refused = client.apply(apply(configuration.clone())).await;
-    assert_eq!(refused.unwrap_err().code(), Code::InvalidArgument);
+    let rejected = client.apply(apply(configuration.clone())).await;
+    assert_eq!(rejected.unwrap_err().code(), Code::InvalidArgument);
     let planned = client.plan(plan(configuration)).await.unwrap().into_inner();
     assert_eq!(planned.problems.len(), 1);
     assert_eq!(planned.problems[0].field, "monitors[17].http.url");
     assert!(planned.steps.is_empty());
     assert_eq!(exported(&mut client).await, v1::Configuration::default());
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn one_of_two_concurrent_applies_is_rejected() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
     let with_etag = |name: &str| v1::ApplyRequest {
         etag: etag.clone(),
@@ -240,16 +244,16 @@ async fn one_of_two_concurrent_applies_is_rejected() {
         })
     };
     client.apply(with_etag("api")).await.unwrap();
-    let refused = client.apply(with_etag("web")).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Aborted);
+    let rejected = client.apply(with_etag("web")).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::Aborted);
     assert_eq!(exported(&mut client).await.monitors.len(), 1);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_change_is_reported_by_field_without_secrets() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     client.apply(apply(whole())).await.unwrap();
     let mut changed = whole();
     changed.channels = vec![hook("hook", "https://example.com/hunter2", "")];
@@ -260,7 +264,7 @@ async fn a_change_is_reported_by_field_without_secrets() {
         nanos: 0,
     });
     let planned = client.plan(plan(changed)).await.unwrap().into_inner();
-    let said: Vec<String> = planned
+    let changes: Vec<String> = planned
         .steps
         .iter()
         .flat_map(|step| {
@@ -271,25 +275,25 @@ async fn a_change_is_reported_by_field_without_secrets() {
         })
         .collect();
     assert_eq!(
-        said,
+        changes,
         [
             "hook secret: … -> …",
             "all match.event:  -> opened",
             "api every: 30s -> 1m"
         ]
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn agents_receive_applied_changes_immediately() {
-    let scene = Fixture::start().await;
-    let agent = scene.agent("us-east").await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let agent = fixture.agent("us-east").await;
+    let mut client = client(&fixture);
     let mut configuration = whole();
     configuration.monitors = (0..200).map(|n| monitor(&format!("m{n}"))).collect();
     client.apply(apply(configuration)).await.unwrap();
-    let snapshot = scene.engine.snapshot(agent.id).await.unwrap();
+    let snapshot = fixture.engine.snapshot(agent.id).await.unwrap();
     assert_eq!(snapshot.monitors.len(), 200);
 
     let prune = v1::ApplyRequest {
@@ -300,13 +304,13 @@ async fn agents_receive_applied_changes_immediately() {
     };
     let nothing = client.apply(prune).await.unwrap().into_inner();
     assert!(nothing.steps.is_empty(), "no monitor has that label");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
-    let scene = Fixture::start().await;
-    let mut admin = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut admin = client(&fixture);
     let with = |url: &str, bearer: &str| {
         let mut configuration = whole();
         let spec = configuration.monitors[1].spec.as_mut().unwrap();
@@ -325,9 +329,13 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
         role: Role::Editor,
         ..NewApiToken::admin("edits")
     };
-    let by = Actor::coordinator();
-    let (_, editor) = scene.engine.create_api_token(by, editor).await.unwrap();
-    let mut editor = ConfigServiceClient::new(scene.with_token(&editor));
+    let actor = Actor::coordinator();
+    let (_, editor) = fixture
+        .engine
+        .create_api_token(actor, editor)
+        .await
+        .unwrap();
+    let mut editor = ConfigServiceClient::new(fixture.with_token(&editor));
 
     let moved = with("https://other.example/", "…");
     let planned = editor.plan(plan(moved.clone())).await.unwrap().into_inner();
@@ -335,7 +343,7 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
     let rejected = editor.apply(apply(moved.clone())).await.unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
     assert_eq!(
-        scene.engine.monitor("web").unwrap().spec.kind.host(),
+        fixture.engine.monitor("web").unwrap().spec.kind.host(),
         "example.com"
     );
     for allowed in [
@@ -353,13 +361,13 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
             "{steps:?}"
         );
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_changed_channel_secret_is_listed_next_to_other_changes() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let with = |zone: &str, [path, template, token, accept]: [&str; 4]| {
         let header = |name: &str, value: &str| v1::Header {
             name: name.to_owned(),
@@ -395,5 +403,5 @@ async fn a_changed_channel_secret_is_listed_next_to_other_changes() {
         let fields: Vec<_> = changes.iter().map(|it| it.field.as_str()).collect();
         assert_eq!(fields.join(" "), expected, "{values:?}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }

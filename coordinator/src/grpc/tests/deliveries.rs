@@ -14,10 +14,10 @@ use super::fixture::Fixture;
 
 #[tokio::test]
 async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
-    let scene = Fixture::start().await;
-    let mut channels = ChannelServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
     let url = "https://example.com/T0".to_owned();
-    let made = channels.create_channel(v1::CreateChannelRequest {
+    let created = channels.create_channel(v1::CreateChannelRequest {
         channel: Some(v1::Channel {
             name: "ops".to_owned(),
             kind: Some(v1::channel::Kind::Slack(v1::SlackChannel { url })),
@@ -25,8 +25,8 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         }),
         ..Default::default()
     });
-    made.await.unwrap();
-    let channel = scene.engine.directory().read().channel("ops").unwrap().id;
+    created.await.unwrap();
+    let channel = fixture.engine.directory().read().channel("ops").unwrap().id;
     let record = |row, attempt, result| DeliveryRecord {
         row,
         key: format!("msg_{row}"),
@@ -34,7 +34,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         incident: None,
         event: "test".to_owned(),
         attempt,
-        // All within one millisecond: pages are told apart by row and attempt.
+        // All records share a timestamp, so pagination must use the outbox entry and attempt.
         at: Time::from_millis(1_772_359_323_004),
         took: Duration::from_millis(5),
         result,
@@ -57,7 +57,13 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         record(3, 1, DeliveryResult::Failed),
     ];
     let records = records.into_iter().map(HistoryRecord::Delivery).collect();
-    scene.engine.stores().history.record(records).await.unwrap();
+    fixture
+        .engine
+        .stores()
+        .history
+        .record(records)
+        .await
+        .unwrap();
 
     let mut seen = Vec::new();
     let mut page_token = String::new();
@@ -102,28 +108,32 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         Code::NotFound,
         "it is not settled"
     );
-    let refused = resend("1").await.unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
+    let rejected = resend("1").await.unwrap_err();
+    assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
     let again = resend("msg_2").await.unwrap().into_inner();
     assert_eq!(
         (again.key.as_str(), again.delivered),
         ("msg_2", false),
         "nobody sends here"
     );
-    let rows = scene.engine.stores().state.load().await.unwrap().rows;
+    let rows = fixture.engine.stores().state.load().await.unwrap().rows;
     let row = &rows[&again.id.parse::<u64>().unwrap()];
     assert_eq!(
         (row.key.as_str(), row.body.as_str(), row.attempts),
         ("msg_2", "{}", 0)
     );
 
-    let by = Actor::coordinator();
+    let actor = Actor::coordinator();
     let viewer = NewApiToken {
         role: Role::Viewer,
         ..NewApiToken::admin("looks")
     };
-    let (_, viewer) = scene.engine.create_api_token(by, viewer).await.unwrap();
-    let mut viewer = ChannelServiceClient::new(scene.with_token(&viewer));
+    let (_, viewer) = fixture
+        .engine
+        .create_api_token(actor, viewer)
+        .await
+        .unwrap();
+    let mut viewer = ChannelServiceClient::new(fixture.with_token(&viewer));
     let list = v1::ListDeliveriesRequest {
         r#ref: "ops".to_owned(),
         ..Default::default()
@@ -136,7 +146,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     };
     let denied = viewer.resend_delivery(resend).await.unwrap_err();
     assert_eq!(denied.code(), Code::PermissionDenied);
-    let audit = scene
+    let audit = fixture
         .engine
         .stores()
         .audit((Time::FAR_FUTURE, PendingId::START), 9)
@@ -147,5 +157,5 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         .find(|entry| entry.action == "channel.resend")
         .unwrap();
     assert_eq!((&*resent.name, &*resent.detail), ("ops", "msg_2"));
-    scene.stop().await;
+    fixture.stop().await;
 }

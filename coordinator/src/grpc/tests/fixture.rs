@@ -39,10 +39,9 @@ use vigilmon_store::secret::SecretKey;
 
 use crate::grpc::{Api, Surroundings, serve};
 
-/// How long anything may take before a test fails.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The session of every agent here.
+/// The session ID of every fake agent.
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
 
 pub(super) struct Fixture {
@@ -58,7 +57,6 @@ impl Fixture {
         Self::start_by(SystemClock::shared()).await
     }
 
-    /// Starts with a clock of the test's own.
     pub(super) async fn start_by(clock: SharedClock) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
         let options = engine::Options {
@@ -75,11 +73,11 @@ impl Fixture {
         let engine = engine::start(options, &tasks)
             .await
             .expect("memory stores never fail");
-        let by = Actor::coordinator();
-        let made = engine
-            .create_api_token(by, NewApiToken::admin("tester"))
+        let actor = Actor::coordinator();
+        let created = engine
+            .create_api_token(actor, NewApiToken::admin("tester"))
             .await;
-        let (_, token) = made.expect("a token");
+        let (_, token) = created.expect("a token");
         let api = Api {
             engine: engine.clone(),
             public_url: "http://127.0.0.1:8440/".into(),
@@ -117,27 +115,27 @@ impl Fixture {
         self.with_token(&self.token)
     }
 
-    /// An agent of a region with a session.
+    /// Connects an agent with all capabilities.
     pub(super) async fn agent(&self, region: &str) -> FakeAgent {
         self.agent_that_can(region, CAPABILITIES).await
     }
 
-    /// The same, of a version that can do this much.
-    pub(super) async fn agent_that_can(&self, region: &str, what: &[&str]) -> FakeAgent {
+    /// Connects an agent with only the given capabilities.
+    pub(super) async fn agent_that_can(&self, region: &str, capabilities: &[&str]) -> FakeAgent {
         let region = Region::parse(region).unwrap();
-        let by = Actor::coordinator();
-        let made = self
+        let actor = Actor::coordinator();
+        let created = self
             .engine
-            .create_agent_token(by, region.clone(), String::new(), None)
+            .create_agent_token(actor, region.clone(), String::new(), None)
             .await;
-        let (token, _) = made.unwrap();
+        let (token, _) = created.unwrap();
         let arrival = Arrival {
             token: token.id,
             name: Name::parse(&format!("{region}-1")).unwrap(),
             region: region.clone(),
             boot: BootId::from_bytes([1; 16]),
             build: "test".to_owned(),
-            capabilities: what.iter().map(ToString::to_string).collect(),
+            capabilities: capabilities.iter().map(ToString::to_string).collect(),
             session: SESSION,
         };
         let id = arrival.agent();
@@ -168,17 +166,17 @@ pub(super) struct FakeAgent {
 }
 
 impl FakeAgent {
-    /// Its session ends.
+    /// Ends the agent's session.
     pub(super) async fn leave(&self) {
         self.engine.disconnect(self.id, SESSION).await;
     }
 
-    /// Waits for the next request to check.
+    /// Waits for the next on-demand check request.
     pub(super) async fn asked(&mut self) -> CheckNow {
         loop {
             let next = tokio::time::timeout(PATIENCE, self.inbox.recv()).await;
             match next.expect("the engine asks in time") {
-                Some(ToAgent::CheckNow(asked)) => return asked,
+                Some(ToAgent::CheckNow(request)) => return request,
                 Some(_) => {}
                 None => panic!("the session was closed"),
             }
@@ -221,22 +219,23 @@ pub(super) fn down() -> Outcome {
     Outcome::Down(reason.with_status(503))
 }
 
-/// Seals and opens what the coordinator keeps secret.
+/// The key that encrypts the coordinator's secrets.
 pub(super) fn key() -> SecretKey {
     SecretKey::from_bytes(&[7; 32])
 }
 
-/// A relay that nobody asks: plain addresses are taken without.
+/// A channel validator whose SMTP server is never contacted: plain addresses are accepted without
+/// it.
 fn checker() -> Checker {
-    let relay = Secret::new("smtp://127.0.0.1:25?tls=none");
+    let smtp_url = Secret::new("smtp://127.0.0.1:25?tls=none");
     Checker {
         key: key(),
         addresses: AddressPolicy::new(Vec::new()),
-        mail: Smtp::parse(&relay, "vigilmon@example.org").ok(),
+        mail: Smtp::parse(&smtp_url, "vigilmon@example.org").ok(),
     }
 }
 
-/// No agents come over the wire in these tests.
+/// A stub agent service. In these tests, agents connect directly to the engine.
 struct NoAgents;
 
 type Messages<T> = std::pin::Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

@@ -17,9 +17,9 @@ use crate::fast_clock::FastClock;
 
 #[tokio::test]
 async fn the_fleet_is_listed_and_its_tokens_revoked() {
-    let scene = Fixture::start().await;
-    let agent = scene.agent("us-east").await;
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let agent = fixture.agent("us-east").await;
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let all = fleet
         .list_agents(v1::ListAgentsRequest::default())
         .await
@@ -43,7 +43,7 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
         ("US-East", 1)
     );
 
-    let made = fleet
+    let created = fleet
         .create_agent_token(v1::CreateAgentTokenRequest {
             region: "eu-west".to_owned(),
             label: "rack 7".to_owned(),
@@ -52,9 +52,9 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
         .await
         .unwrap()
         .into_inner();
-    assert!(made.secret.starts_with("vta_"));
-    assert!(scene.engine.agent_token(&made.secret).is_some());
-    let id = made.token.unwrap().id;
+    assert!(created.secret.starts_with("vta_"));
+    assert!(fixture.engine.agent_token(&created.secret).is_some());
+    let id = created.token.unwrap().id;
     let revoke = |reference: &str| v1::RevokeAgentTokenRequest {
         project: String::new(),
         r#ref: reference.to_owned(),
@@ -65,7 +65,7 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
         .unwrap()
         .into_inner();
     assert!(revoked.revoke_time.is_some());
-    assert!(scene.engine.agent_token(&made.secret).is_none());
+    assert!(fixture.engine.agent_token(&created.secret).is_none());
     let unknown = fleet
         .revoke_agent_token(revoke("nothing"))
         .await
@@ -75,17 +75,20 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
         region: "EU WEST".to_owned(),
         ..Default::default()
     };
-    let refused = fleet.create_agent_token(bad).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    scene.stop().await;
+    let rejected = fleet.create_agent_token(bad).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_ambiguous_agent_reference_fails_and_lists_the_ids() {
-    let scene = Fixture::start().await;
-    let agents = [scene.agent("us-east").await, scene.agent("us-east").await];
+    let fixture = Fixture::start().await;
+    let agents = [
+        fixture.agent("us-east").await,
+        fixture.agent("us-east").await,
+    ];
     let ids = agents.each_ref().map(|agent| agent.id.to_string());
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let get = |text: &str| v1::GetAgentRequest {
         project: String::new(),
         r#ref: text.to_owned(),
@@ -94,63 +97,66 @@ async fn an_ambiguous_agent_reference_fails_and_lists_the_ids() {
         project: String::new(),
         r#ref: text.to_owned(),
     };
-    let asked = fleet.get_agent(get("us-east-1")).await.unwrap_err();
-    let told = fleet.revoke_agent(revoke("us-east-1")).await.unwrap_err();
-    for refused in [asked, told] {
-        assert_eq!(refused.code(), Code::FailedPrecondition);
+    let get_error = fleet.get_agent(get("us-east-1")).await.unwrap_err();
+    let revoke_error = fleet.revoke_agent(revoke("us-east-1")).await.unwrap_err();
+    for rejected in [get_error, revoke_error] {
+        assert_eq!(rejected.code(), Code::FailedPrecondition);
         for id in &ids {
             let named = format!("{id} (us-east, connected)");
-            assert!(refused.message().contains(&named), "{refused}");
+            assert!(rejected.message().contains(&named), "{rejected}");
         }
     }
-    let nobody = fleet.get_agent(get("us-east-2")).await.unwrap_err();
-    assert_eq!(nobody.code(), Code::NotFound);
+    let missing = fleet.get_agent(get("us-east-2")).await.unwrap_err();
+    assert_eq!(missing.code(), Code::NotFound);
 
-    let begun = fleet.get_agent(get(&ids[0][..12])).await.unwrap();
-    assert_eq!(begun.into_inner().id, ids[0]);
-    let gone = fleet.revoke_agent(revoke(&ids[0])).await.unwrap();
-    assert_eq!(gone.into_inner().state(), v1::AgentState::Revoked);
+    let by_prefix = fleet.get_agent(get(&ids[0][..12])).await.unwrap();
+    assert_eq!(by_prefix.into_inner().id, ids[0]);
+    let revoked = fleet.revoke_agent(revoke(&ids[0])).await.unwrap();
+    assert_eq!(revoked.into_inner().state(), v1::AgentState::Revoked);
     let left = fleet.get_agent(get("us-east-1")).await.unwrap();
     assert_eq!(left.into_inner().id, ids[1], "the name means the other now");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn reported_lateness_is_the_maximum_of_connected_agents() {
-    let scene = Fixture::start().await;
-    let (east, west) = (scene.agent("us-east").await, scene.agent("eu-west").await);
+    let fixture = Fixture::start().await;
+    let (east, west) = (
+        fixture.agent("us-east").await,
+        fixture.agent("eu-west").await,
+    );
     for (agent, secs) in [(&east, 3), (&west, 1)] {
         let health = Health {
             lateness_max: Duration::from_secs(secs),
             ..Health::default()
         };
-        scene.engine.agent_said(agent.id, Some(health), None);
+        fixture.engine.agent_said(agent.id, Some(health), None);
     }
     let shown = async || {
-        let text = scene.engine.render_metrics().await.unwrap();
+        let text = fixture.engine.render_metrics().await.unwrap();
         let mut lines = text.lines();
         let line = lines.find_map(|line| line.strip_prefix("vigilmon_agent_lateness_seconds "));
         line.map(str::to_owned)
     };
     assert_eq!(shown().await.as_deref(), Some("3.0"));
     east.leave().await;
-    assert!(scene.engine.answers().await);
+    assert!(fixture.engine.answers().await);
     assert_eq!(shown().await.as_deref(), Some("1.0"));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn doctor_warns_before_and_after_an_agent_token_expires() {
     const DAY: Duration = Duration::from_hours(24);
     let clock = FastClock::start();
-    let scene = Fixture::start_by(clock.clone()).await;
-    let _permanent = scene.agent("us-east").await;
+    let fixture = Fixture::start_by(clock.clone()).await;
+    let _permanent = fixture.agent("us-east").await;
     let region = Region::parse("eu-west").unwrap();
     let create = async || {
-        let (by, ttl) = (Actor::coordinator(), Some(DAY * 30));
-        let created = scene
+        let (actor, ttl) = (Actor::coordinator(), Some(DAY * 30));
+        let created = fixture
             .engine
-            .create_agent_token(by, region.clone(), String::new(), ttl);
+            .create_agent_token(actor, region.clone(), String::new(), ttl);
         created.await.unwrap().0
     };
     let (token, _unused) = (create().await, create().await);
@@ -164,9 +170,9 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         session: SessionId::from_bytes([3; 16]),
     };
     let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
-    scene.engine.connect(arrival, sender).await.unwrap();
+    fixture.engine.connect(arrival, sender).await.unwrap();
     let warnings = async || {
-        let mut admin = AdminServiceClient::new(scene.authorized());
+        let mut admin = AdminServiceClient::new(fixture.authorized());
         let response = admin.diagnose(v1::DiagnoseRequest::default()).await;
         let mut findings = response.unwrap().into_inner().findings;
         findings.retain(|finding| finding.text.starts_with("the token of"));
@@ -187,16 +193,16 @@ async fn doctor_warns_before_and_after_an_agent_token_expires() {
         project: String::new(),
         r#ref: token.id.to_string(),
     };
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     fleet.revoke_agent_token(revoke).await.unwrap();
     assert_eq!(warnings().await, []);
     drop(fleet);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn all_problems_of_an_agent_token_request_are_listed_without_misplaced_tokens() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let digits = "0".repeat(32);
     let request = v1::CreateAgentTokenRequest {
         region: format!("vta_{digits}"),
@@ -205,7 +211,7 @@ async fn all_problems_of_an_agent_token_request_are_listed_without_misplaced_tok
         ttl: Some(prost_types::Duration::default()),
         ..Default::default()
     };
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let status = fleet.create_agent_token(request).await.unwrap_err();
     let details = tonic_types::StatusExt::get_details_bad_request(&status).unwrap();
     let fields: Vec<_> = details

@@ -58,10 +58,10 @@ fn fields(status: &Status) -> Vec<String> {
         .collect()
 }
 
-/// A ping as the HTTP service hands it over.
-async fn ping(scene: &Fixture, url: &str, signal: Signal, body: Option<&'static [u8]>) {
+/// Submits a ping to the engine, as the HTTP server does.
+async fn ping(fixture: &Fixture, url: &str, signal: Signal, body: Option<&'static [u8]>) {
     let token = url.rsplit_once('/').expect("a ping URL").1;
-    let target = scene.engine.find_ping(token).expect("a good token");
+    let target = fixture.engine.find_ping(token).expect("a good token");
     let request = PingRequest {
         signal,
         rid: None,
@@ -72,8 +72,8 @@ async fn ping(scene: &Fixture, url: &str, signal: Signal, body: Option<&'static 
         body_size: body.map_or(0, |body| body.len() as u64),
         message: None,
     };
-    let ping = scene.engine.begin_ping(target.id);
-    scene
+    let ping = fixture.engine.begin_ping(target.id);
+    fixture
         .engine
         .ping(ping, request)
         .await
@@ -82,27 +82,27 @@ async fn ping(scene: &Fixture, url: &str, signal: Signal, body: Option<&'static 
 
 #[tokio::test]
 async fn a_heartbeat_is_saved_shown_changed_and_removed() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
-    let made = heartbeats
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
+    let created = heartbeats
         .create_heartbeat(create("Nightly Job", every(25 * HOUR)))
         .await;
-    let made = made.unwrap().into_inner();
+    let created = created.unwrap().into_inner();
     assert!(
-        made.ping_url.starts_with("http://127.0.0.1:8440/ping/"),
-        "{made:?}"
+        created.ping_url.starts_with("http://127.0.0.1:8440/ping/"),
+        "{created:?}"
     );
     assert_eq!(
-        (made.slug.as_str(), made.project.as_str()),
+        (created.slug.as_str(), created.project.as_str()),
         ("nightly-job", "default")
     );
-    assert_eq!(made.state.unwrap().status(), v1::HeartbeatStatus::New);
+    assert_eq!(created.state.unwrap().status(), v1::HeartbeatStatus::New);
     let shown = heartbeats
-        .get_heartbeat(get(&made.id))
+        .get_heartbeat(get(&created.id))
         .await
         .unwrap()
         .into_inner();
-    assert_eq!((shown.ping_url.as_str(), &shown.spec), ("", &made.spec));
+    assert_eq!((shown.ping_url.as_str(), &shown.spec), ("", &created.spec));
     let again = heartbeats
         .create_heartbeat(create("Nightly Job", every(HOUR)))
         .await;
@@ -112,7 +112,7 @@ async fn a_heartbeat_is_saved_shown_changed_and_removed() {
         project: String::new(),
         r#ref: "Nightly Job".to_owned(),
         heartbeat: Some(v1::Heartbeat {
-            etag: made.etag.clone(),
+            etag: created.etag.clone(),
             spec: Some(v1::HeartbeatSpec {
                 grace: Some(duration(HOUR)),
                 ..v1::HeartbeatSpec::default()
@@ -136,19 +136,19 @@ async fn a_heartbeat_is_saved_shown_changed_and_removed() {
 
     let pause = v1::PauseHeartbeatRequest {
         project: String::new(),
-        r#ref: made.id.clone(),
+        r#ref: created.id.clone(),
     };
     let paused = heartbeats.pause(pause).await.unwrap().into_inner();
     assert_eq!(paused.state.unwrap().status(), v1::HeartbeatStatus::Paused);
     let resume = v1::ResumeHeartbeatRequest {
         project: String::new(),
-        r#ref: made.id,
+        r#ref: created.id,
     };
     assert!(!heartbeats.resume(resume).await.unwrap().into_inner().paused);
 
     let mut delete = v1::DeleteHeartbeatRequest {
         r#ref: "Nightly Job".to_owned(),
-        etag: made.etag,
+        etag: created.etag,
         ..Default::default()
     };
     let stale = heartbeats
@@ -160,13 +160,13 @@ async fn a_heartbeat_is_saved_shown_changed_and_removed() {
     heartbeats.delete_heartbeat(delete.clone()).await.unwrap();
     let gone = heartbeats.delete_heartbeat(delete).await.unwrap_err();
     assert_eq!(gone.code(), Code::NotFound);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     let bad = v1::HeartbeatSpec {
         schedule: Some(Schedule::Cron(v1::CronSchedule {
             expression: "whenever".to_owned(),
@@ -174,23 +174,23 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
         })),
         ..v1::HeartbeatSpec::default()
     };
-    let refused = heartbeats
+    let rejected = heartbeats
         .create_heartbeat(create("-", bad))
         .await
         .unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    assert_eq!(fields(&refused), ["name", "cron"]);
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    assert_eq!(fields(&rejected), ["name", "cron"]);
     let nothing = v1::CreateHeartbeatRequest::default();
-    let refused = heartbeats.create_heartbeat(nothing).await.unwrap_err();
-    assert_eq!(fields(&refused), ["heartbeat"]);
+    let rejected = heartbeats.create_heartbeat(nothing).await.unwrap_err();
+    assert_eq!(fields(&rejected), ["heartbeat"]);
     let mut dangling = every(HOUR);
     dangling.notify = vec!["nobody".to_owned()];
-    let refused = heartbeats
+    let rejected = heartbeats
         .create_heartbeat(create("job", dangling))
         .await
         .unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition);
-    assert_eq!(scene.engine.directory().read().heartbeats().count(), 0);
+    assert_eq!(rejected.code(), Code::FailedPrecondition);
+    assert_eq!(fixture.engine.directory().read().heartbeats().count(), 0);
 
     heartbeats
         .create_heartbeat(create("job", every(HOUR)))
@@ -202,19 +202,19 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
             overlap: Some(prost_types::Duration { seconds, nanos: 0 }),
             ..Default::default()
         };
-        let refused = heartbeats.rotate_token(rotate).await.unwrap_err();
-        assert_eq!(fields(&refused), ["overlap"], "{overlap}");
+        let rejected = heartbeats.rotate_token(rotate).await.unwrap_err();
+        assert_eq!(fields(&rejected), ["overlap"], "{overlap}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_duplicate_slug_is_rejected_and_a_slug_change_is_reported() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     for name in ["db backup", "web"] {
-        let made = heartbeats.create_heartbeat(create(name, every(HOUR))).await;
-        assert_eq!(made.unwrap().into_inner().former_slug, "");
+        let created = heartbeats.create_heartbeat(create(name, every(HOUR))).await;
+        assert_eq!(created.unwrap().into_inner().former_slug, "");
     }
     let rename = |from: &str, to: &str| v1::UpdateHeartbeatRequest {
         project: String::new(),
@@ -231,10 +231,10 @@ async fn a_duplicate_slug_is_rejected_and_a_slug_change_is_reported() {
     let added = heartbeats.create_heartbeat(added).await.unwrap_err();
     let edited = rename("web", "DB_backup");
     let edited = heartbeats.update_heartbeat(edited).await.unwrap_err();
-    for refused in [added, edited] {
-        assert_eq!(refused.code(), Code::InvalidArgument);
-        assert_eq!(fields(&refused), ["name"]);
-        assert!(refused.message().contains("`db backup`"), "{refused}");
+    for rejected in [added, edited] {
+        assert_eq!(rejected.code(), Code::InvalidArgument);
+        assert_eq!(fields(&rejected), ["name"]);
+        assert!(rejected.message().contains("`db backup`"), "{rejected}");
     }
     let mut renamed = async |from, to| {
         let saved = heartbeats.update_heartbeat(rename(from, to)).await;
@@ -243,7 +243,7 @@ async fn a_duplicate_slug_is_rejected_and_a_slug_change_is_reported() {
     };
     let no_key = renamed("web", "shop").await;
     assert_eq!(no_key, ("shop".to_owned(), String::new()));
-    let key = HeartbeatServiceClient::new(scene.authorized())
+    let key = HeartbeatServiceClient::new(fixture.authorized())
         .get_ping_key(v1::GetPingKeyRequest::default())
         .await;
     key.unwrap();
@@ -251,17 +251,17 @@ async fn a_duplicate_slug_is_rejected_and_a_slug_change_is_reported() {
     assert_eq!(changed, ("db-dump".to_owned(), "db-backup".to_owned()));
     let same = renamed("db dump", "DB dump").await;
     assert_eq!(same, ("db-dump".to_owned(), String::new()));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
-    let made = heartbeats
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
+    let created = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
         .await;
-    let first = made.unwrap().into_inner().ping_url;
+    let first = created.unwrap().into_inner().ping_url;
     let shown = heartbeats
         .get_ping_url(url_of("job"))
         .await
@@ -290,8 +290,8 @@ async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
         .into_inner();
     assert_eq!(shown.url, second);
     assert!(shown.former_until_time.is_some());
-    ping(&scene, &first, Signal::Success, None).await;
-    ping(&scene, &second, Signal::Success, None).await;
+    ping(&fixture, &first, Signal::Success, None).await;
+    ping(&fixture, &second, Signal::Success, None).await;
 
     let key = heartbeats
         .get_ping_key(v1::GetPingKeyRequest::default())
@@ -301,7 +301,7 @@ async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
         key.url_prefix,
         format!("http://127.0.0.1:8440/ping/s/{}/", key.key)
     );
-    assert!(scene.engine.find_slug(&key.key, "job").is_ok());
+    assert!(fixture.engine.find_slug(&key.key, "job").is_ok());
     let same = heartbeats
         .get_ping_key(v1::GetPingKeyRequest::default())
         .await;
@@ -310,26 +310,26 @@ async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
         .rotate_ping_key(v1::RotatePingKeyRequest::default())
         .await;
     assert_ne!(other.unwrap().into_inner().key, key.key);
-    assert!(scene.engine.find_slug(&key.key, "job").is_err());
-    scene.stop().await;
+    assert!(fixture.engine.find_slug(&key.key, "job").is_err());
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_viewer_reads_and_sees_no_url() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
-    let made = heartbeats
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
+    let created = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
         .await;
-    let url = made.unwrap().into_inner().ping_url;
+    let url = created.unwrap().into_inner().ping_url;
     let token = NewApiToken {
         role: Role::Viewer,
         label: "viewer".to_owned(),
         ttl: None,
     };
-    let by = Actor::coordinator();
-    let (_, token) = scene.engine.create_api_token(by, token).await.unwrap();
-    let mut viewer = HeartbeatServiceClient::new(scene.with_token(&token));
+    let actor = Actor::coordinator();
+    let (_, token) = fixture.engine.create_api_token(actor, token).await.unwrap();
+    let mut viewer = HeartbeatServiceClient::new(fixture.with_token(&token));
     let listed = viewer
         .list_heartbeats(v1::ListHeartbeatsRequest::default())
         .await;
@@ -337,7 +337,7 @@ async fn a_viewer_reads_and_sees_no_url() {
     let seen = format!("{listed:?} {shown:?}");
     assert!(!seen.contains(url.rsplit_once('/').unwrap().1), "{seen}");
     assert!(seen.contains("job"));
-    let refused = [
+    let rejected = [
         viewer.get_ping_url(url_of("job")).await.unwrap_err(),
         viewer
             .get_ping_key(v1::GetPingKeyRequest::default())
@@ -364,25 +364,28 @@ async fn a_viewer_reads_and_sees_no_url() {
             .await
             .unwrap_err(),
     ];
-    for status in &refused {
+    for status in &rejected {
         assert_eq!(status.code(), Code::PermissionDenied, "{status}");
     }
-    let said = "permission denied: the viewer role cannot view ping URLs or the ping key";
-    assert_eq!([refused[0].message(), refused[1].message()], [said; 2]);
-    scene.stop().await;
+    let expected = "permission denied: the viewer role cannot view ping URLs or the ping key";
+    assert_eq!(
+        [rejected[0].message(), rejected[1].message()],
+        [expected; 2]
+    );
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn pings_are_listed_with_their_runs_and_bodies() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
-    let made = heartbeats
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
+    let created = heartbeats
         .create_heartbeat(create("job", every(HOUR)))
         .await;
-    let url = made.unwrap().into_inner().ping_url;
-    ping(&scene, &url, Signal::Start, None).await;
-    ping(&scene, &url, Signal::Start, None).await;
-    ping(&scene, &url, Signal::Exit(0), Some(b"done")).await;
+    let url = created.unwrap().into_inner().ping_url;
+    ping(&fixture, &url, Signal::Start, None).await;
+    ping(&fixture, &url, Signal::Start, None).await;
+    ping(&fixture, &url, Signal::Exit(0), Some(b"done")).await;
     let list = v1::ListPingsRequest {
         r#ref: "job".to_owned(),
         ..Default::default()
@@ -393,8 +396,8 @@ async fn pings_are_listed_with_their_runs_and_bodies() {
         .unwrap()
         .into_inner()
         .pings;
-    let said: Vec<&str> = pings.iter().map(|ping| ping.signal.as_str()).collect();
-    assert_eq!(said, ["exit 0", "start", "start"]);
+    let signals: Vec<&str> = pings.iter().map(|ping| ping.signal.as_str()).collect();
+    assert_eq!(signals, ["exit 0", "start", "start"]);
     assert!(pings[0].run.is_some() && pings[2].never_finished && !pings[1].never_finished);
     assert_eq!(
         (pings[0].from.as_str(), pings[0].user_agent.as_str()),
@@ -412,12 +415,12 @@ async fn pings_are_listed_with_their_runs_and_bodies() {
         number: pings[0].number,
         ..Default::default()
     };
-    let kept = heartbeats
+    let stored = heartbeats
         .get_ping_body(body.clone())
         .await
         .unwrap()
         .into_inner();
-    assert_eq!(&kept.data[..], b"done");
+    assert_eq!(&stored.data[..], b"done");
     body.number = pings[1].number;
     let none = heartbeats.get_ping_body(body).await.unwrap_err();
     assert_eq!(none.code(), Code::NotFound, "{none}");
@@ -433,15 +436,15 @@ async fn pings_are_listed_with_their_runs_and_bodies() {
         (v1::HeartbeatStatus::Up, "exit 0")
     );
     assert_eq!(state.pings, 3);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn confusing_a_monitor_with_a_heartbeat_returns_a_hint() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     heartbeats
         .create_heartbeat(create("job", every(HOUR)))
         .await
@@ -452,24 +455,30 @@ async fn confusing_a_monitor_with_a_heartbeat_returns_a_hint() {
     let taken = monitors.create_monitor(taken).await.unwrap_err();
     assert_eq!(taken.code(), Code::AlreadyExists, "one name space");
 
-    let refused = monitors.get_monitor(get_monitor("job")).await.unwrap_err();
-    assert_eq!(refused.code(), Code::NotFound);
+    let rejected = monitors.get_monitor(get_monitor("job")).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::NotFound);
     assert!(
-        refused.message().contains("vigilmon heartbeat"),
-        "{refused}"
+        rejected.message().contains("vigilmon heartbeat"),
+        "{rejected}"
     );
-    let refused = heartbeats.get_heartbeat(get("api")).await.unwrap_err();
-    assert_eq!(refused.code(), Code::NotFound);
-    assert!(refused.message().contains("vigilmon monitor"), "{refused}");
-    let refused = heartbeats.get_heartbeat(get("nothing")).await.unwrap_err();
-    assert!(!refused.message().contains("vigilmon monitor"), "{refused}");
-    scene.stop().await;
+    let rejected = heartbeats.get_heartbeat(get("api")).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::NotFound);
+    assert!(
+        rejected.message().contains("vigilmon monitor"),
+        "{rejected}"
+    );
+    let rejected = heartbeats.get_heartbeat(get("nothing")).await.unwrap_err();
+    assert!(
+        !rejected.message().contains("vigilmon monitor"),
+        "{rejected}"
+    );
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn heartbeats_are_listed_by_status_and_labels() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     for name in ["h0", "h1"] {
         let mut spec = every(HOUR);
         spec.labels.insert("job".to_owned(), name.to_owned());
@@ -493,13 +502,13 @@ async fn heartbeats_are_listed_by_status_and_labels() {
     assert_eq!(list(v1::HeartbeatStatus::New, "h0").await, (1, 1));
     assert_eq!(list(v1::HeartbeatStatus::New, "h1").await, (0, 0));
     assert_eq!(list(v1::HeartbeatStatus::Paused, "h1").await, (1, 1));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn pagination_returns_every_heartbeat_once() {
-    let scene = Fixture::start().await;
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     for n in 0..5 {
         let request = create(&format!("h{n}"), every(HOUR));
         heartbeats.create_heartbeat(request).await.unwrap();
@@ -521,5 +530,5 @@ async fn pagination_returns_every_heartbeat_once() {
         }
     }
     assert_eq!(names, ["h0", "h1", "h2", "h3", "h4"]);
-    scene.stop().await;
+    fixture.stop().await;
 }

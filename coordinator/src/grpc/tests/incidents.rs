@@ -17,28 +17,29 @@ use vigilmon_store::HistoryRecord;
 use super::fixture::{FakeAgent, Fixture, PATIENCE, down};
 use super::{api, create};
 
-/// A monitor whose only region sees it down, and its open incident.
-async fn an_outage(scene: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
-    an_outage_of(scene, api("https://example.com")).await
+/// Creates a monitor that is down in its only region. Returns the agent, the monitor and the ID of
+/// the open incident.
+async fn an_outage(fixture: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
+    an_outage_of(fixture, api("https://example.com")).await
 }
 
-/// The same, of a monitor that is watched so.
+/// Like `start_outage`, with a custom monitor spec.
 async fn an_outage_of(
-    scene: &Fixture,
+    fixture: &Fixture,
     spec: v1::MonitorSpec,
 ) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
-    let agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     monitors.create_monitor(create("api", spec)).await.unwrap();
-    let monitor = scene.engine.monitor("api").unwrap();
+    let monitor = fixture.engine.monitor("api").unwrap();
     let meaning = monitor.spec.meaning();
-    let now = scene.engine.clock().now();
+    let now = fixture.engine.clock().now();
     let at = |secs| now - Duration::from_secs(secs);
     let up = agent.result(monitor.id, meaning, at(9), Outcome::Up);
     let first = agent.result(monitor.id, meaning, at(6), down());
     let second = agent.result(monitor.id, meaning, at(2), down());
     agent.report(vec![up, first, second]).await;
-    let mut incidents = IncidentServiceClient::new(scene.authorized());
+    let mut incidents = IncidentServiceClient::new(fixture.authorized());
     let open = v1::ListIncidentsRequest {
         open_only: true,
         ..Default::default()
@@ -62,42 +63,42 @@ async fn an_outage_of(
 
 #[tokio::test]
 async fn the_evidence_includes_the_capability_that_a_region_lacked() {
-    let scene = Fixture::start().await;
-    let _old = scene.agent_that_can("eu-west", &["http"]).await;
+    let fixture = Fixture::start().await;
+    let _old = fixture.agent_that_can("eu-west", &["http"]).await;
     let mut spec = api("https://example.com");
     spec.quorum = "any".to_owned();
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.connect_to = "1.1.1.1:8443".to_owned();
     }
-    let (_agent, _, id) = an_outage_of(&scene, spec).await;
+    let (_agent, _, id) = an_outage_of(&fixture, spec).await;
     let because = async || {
         let explain = v1::ExplainIncidentRequest {
             r#ref: id.clone(),
             ..Default::default()
         };
-        let mut incidents = IncidentServiceClient::new(scene.authorized());
+        let mut incidents = IncidentServiceClient::new(fixture.authorized());
         let explained = incidents.explain(explain).await.unwrap().into_inner();
         let evidence = explained.incident.unwrap().transitions[0].evidence.clone();
         let regions = evidence.unwrap().regions;
         assert_eq!(regions[0].region, "eu-west");
         regions[0].because.clone()
     };
-    let then = because().await;
+    let original = because().await;
     assert!(
-        then.contains("too old to support http.connect_to"),
-        "{then}"
+        original.contains("too old to support http.connect_to"),
+        "{original}"
     );
-    // What was known when it was decided stays, whatever comes later.
-    let _newer = scene.agent("eu-west").await;
-    assert_eq!(because().await, then);
-    scene.stop().await;
+    // Later changes do not alter the recorded evidence.
+    let _newer = fixture.agent("eu-west").await;
+    assert_eq!(because().await, original);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
-    let scene = Fixture::start().await;
-    let (_agent, monitor, id) = an_outage(&scene).await;
-    let mut incidents = IncidentServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let (_agent, monitor, id) = an_outage(&fixture).await;
+    let mut incidents = IncidentServiceClient::new(fixture.authorized());
     let about = v1::ListIncidentsRequest {
         monitor: "api".to_owned(),
         ..Default::default()
@@ -118,14 +119,14 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
         r#ref: id.clone(),
         ..Default::default()
     };
-    let why = incidents
+    let explained = incidents
         .explain(explain)
         .await
         .unwrap()
         .into_inner()
         .incident
         .unwrap();
-    let evidence = why.transitions[0].evidence.as_ref().unwrap();
+    let evidence = explained.transitions[0].evidence.as_ref().unwrap();
     assert_eq!(evidence.regions[0].region, "us-east");
     assert!(!evidence.rule.is_empty());
 
@@ -135,18 +136,18 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
         note,
         ..Default::default()
     };
-    let taken = incidents.acknowledge(ack).await.unwrap().into_inner();
-    assert_eq!(taken.status(), v1::IncidentStatus::Acknowledged);
-    assert_eq!(taken.acknowledged_by, "tester");
+    let acknowledged = incidents.acknowledge(ack).await.unwrap().into_inner();
+    assert_eq!(acknowledged.status(), v1::IncidentStatus::Acknowledged);
+    assert_eq!(acknowledged.acknowledged_by, "tester");
 
     let resolve = |force| v1::ResolveIncidentRequest {
         r#ref: id.clone(),
         force,
         ..Default::default()
     };
-    let refused = incidents.resolve(resolve(false)).await.unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition);
-    let info = refused.get_details_error_info().unwrap();
+    let rejected = incidents.resolve(resolve(false)).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::FailedPrecondition);
+    let info = rejected.get_details_error_info().unwrap();
     assert!(info.metadata.contains_key("hint"), "{info:?}");
     let closed = incidents.resolve(resolve(true)).await.unwrap().into_inner();
     assert_eq!(closed.status(), v1::IncidentStatus::Resolved);
@@ -161,14 +162,14 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
         Code::NotFound
     );
     assert_eq!(monitor.spec.name.as_str(), "api");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_archived_incident_is_found_by_id_prefix() {
-    let scene = Fixture::start().await;
-    let (_agent, _, id) = an_outage(&scene).await;
-    let recent = scene.engine.incident(id.parse().unwrap()).unwrap();
+    let fixture = Fixture::start().await;
+    let (_agent, _, id) = an_outage(&fixture).await;
+    let recent = fixture.engine.incident(id.parse().unwrap()).unwrap();
     let old = |bytes: [u8; 16]| {
         let mut old = Incident::clone(&recent);
         old.id = IncidentId::from_bytes(bytes);
@@ -176,40 +177,40 @@ async fn an_archived_incident_is_found_by_id_prefix() {
     };
     let (mut first, mut second) = ([0xfe; 16], [0xfe; 16]);
     (first[15], second[15]) = (1, 2);
-    let history = &scene.engine.stores().history;
+    let history = &fixture.engine.stores().history;
     history.record(vec![old(first)]).await.unwrap();
 
-    let mut incidents = IncidentServiceClient::new(scene.authorized());
-    let mut get = async |begin: &str| {
+    let mut incidents = IncidentServiceClient::new(fixture.authorized());
+    let mut get = async |prefix: &str| {
         let request = v1::GetIncidentRequest {
-            r#ref: begin.to_owned(),
+            r#ref: prefix.to_owned(),
             ..Default::default()
         };
         let found = incidents.get_incident(request).await;
         found
             .map(|found| found.into_inner().id)
-            .map_err(|refused| refused.code())
+            .map_err(|rejected| rejected.code())
     };
-    let wanted = IncidentId::from_bytes(first).to_string();
-    assert_eq!(get("FEFE").await, Ok(wanted));
+    let expected = IncidentId::from_bytes(first).to_string();
+    assert_eq!(get("FEFE").await, Ok(expected));
     assert_eq!(get("fe").await, Err(Code::NotFound), "too little of it");
     history.record(vec![old(second)]).await.unwrap();
     assert_eq!(get("fefe").await, Err(Code::FailedPrecondition));
     assert_eq!(get(&id[..8]).await, Ok(id.clone()));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
-    let scene = Fixture::start().await;
-    let (_agent, _, id) = an_outage(&scene).await;
-    let newest = scene.engine.incident(id.parse().unwrap()).unwrap();
+    let fixture = Fixture::start().await;
+    let (_agent, _, id) = an_outage(&fixture).await;
+    let newest = fixture.engine.incident(id.parse().unwrap()).unwrap();
     let (state, history) = (
-        &scene.engine.project.incidents,
-        &scene.engine.stores().history,
+        &fixture.engine.project.incidents,
+        &fixture.engine.stores().history,
     );
     let (mut all, mut open) = (vec![id.clone()], vec![id]);
-    // Pairs share a millisecond, and there are more than one read of the history returns.
+    // Pairs of incidents share a timestamp, and the total exceeds one batch of history reads.
     for age in 2..80_u8 {
         let mut one = Incident::clone(&newest);
         one.id = IncidentId::from_bytes([u8::MAX - age; 16]);
@@ -231,7 +232,7 @@ async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
         }
     }
 
-    let mut incidents = IncidentServiceClient::new(scene.authorized());
+    let mut incidents = IncidentServiceClient::new(fixture.authorized());
     for (open_only, expected) in [(false, all), (true, open)] {
         for (page_size, skip) in [(1, 0_u8), (4, 0), (4, 5), (100, 3)] {
             let mut request = v1::ListIncidentsRequest {
@@ -253,14 +254,14 @@ async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
             assert_eq!(listed, expected[usize::from(skip)..], "{page_size} {skip}");
         }
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn results_are_listed_newest_first_each_once() {
-    let scene = Fixture::start().await;
-    let (_agent, _, _) = an_outage(&scene).await;
-    let mut results = ResultServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let (_agent, _, _) = an_outage(&fixture).await;
+    let mut results = ResultServiceClient::new(fixture.authorized());
     let mut outcomes = Vec::new();
     let mut page_token = String::new();
     loop {
@@ -282,51 +283,51 @@ async fn results_are_listed_newest_first_each_once() {
         outcomes,
         [v1::Outcome::Down, v1::Outcome::Down, v1::Outcome::Up]
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn response_times_are_those_of_successful_checks() {
-    let scene = Fixture::start().await;
-    let (_agent, _, _) = an_outage(&scene).await;
-    let mut results = ResultServiceClient::new(scene.authorized());
-    let ask = v1::GetResponseTimesRequest {
+    let fixture = Fixture::start().await;
+    let (_agent, _, _) = an_outage(&fixture).await;
+    let mut results = ResultServiceClient::new(fixture.authorized());
+    let request = v1::GetResponseTimesRequest {
         monitor: "api".to_owned(),
         ..Default::default()
     };
-    let answer = results.get_response_times(ask.clone()).await;
-    let answer = answer.unwrap().into_inner();
-    let [region] = &answer.regions[..] else {
-        panic!("{answer:?}");
+    let response = results.get_response_times(request.clone()).await;
+    let response = response.unwrap().into_inner();
+    let [region] = &response.regions[..] else {
+        panic!("{response:?}");
     };
     assert_eq!(region.region, "us-east");
     let whole = region.whole.as_ref().unwrap();
     assert_eq!((whole.count, region.points.len()), (1, 1));
     assert_eq!(whole.median, region.points[0].median);
 
-    // Nothing is looked for in a time that is still to come.
+    // The future part of the period is not scanned.
     let endless = v1::GetResponseTimesRequest {
         until: Some(prost_types::Timestamp {
             seconds: i64::MAX,
             nanos: 0,
         }),
-        ..ask.clone()
+        ..request.clone()
     };
     let endless = results.get_response_times(endless).await.unwrap();
     assert_eq!(endless.into_inner().regions.len(), 1);
 
-    let elsewhere = v1::GetResponseTimesRequest {
+    let other_region = v1::GetResponseTimesRequest {
         region: "eu-west".to_owned(),
-        ..ask.clone()
+        ..request.clone()
     };
-    let answer = results.get_response_times(elsewhere).await.unwrap();
-    assert!(answer.into_inner().regions.is_empty());
+    let response = results.get_response_times(other_region).await.unwrap();
+    assert!(response.into_inner().regions.is_empty());
     let backwards = v1::GetResponseTimesRequest {
         until: Some(prost_types::Timestamp::default()),
         since: Some(prost_types::Timestamp::default()),
-        ..ask
+        ..request
     };
-    let refused = results.get_response_times(backwards).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    scene.stop().await;
+    let rejected = results.get_response_times(backwards).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    fixture.stop().await;
 }

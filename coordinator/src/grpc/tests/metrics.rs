@@ -1,4 +1,4 @@
-//! The series that follow the engine's state.
+//! Metrics derived from the engine's state.
 
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
@@ -6,9 +6,9 @@ use vigilmon_proto::v1::fleet_service_client::FleetServiceClient;
 use super::fixture::Fixture;
 
 /// The connected, lost and revoked agents of the region `eu`.
-async fn agents(scene: &Fixture) -> [i64; 3] {
-    assert!(scene.engine.answers().await);
-    let text = scene.engine.render_metrics().await.unwrap();
+async fn agents(fixture: &Fixture) -> [i64; 3] {
+    assert!(fixture.engine.answers().await);
+    let text = fixture.engine.render_metrics().await.unwrap();
     ["connected", "lost", "revoked"].map(|state| {
         let series = format!("vigilmon_region_agents{{region=\"eu\",state=\"{state}\"}} ");
         let value = text.lines().find_map(|line| line.strip_prefix(&series));
@@ -18,19 +18,19 @@ async fn agents(scene: &Fixture) -> [i64; 3] {
 
 #[tokio::test]
 async fn a_region_exports_every_agent_state_from_its_creation() {
-    let scene = Fixture::start().await;
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let token = v1::CreateAgentTokenRequest {
         region: "eu".to_owned(),
         ..Default::default()
     };
     fleet.create_agent_token(token).await.unwrap();
-    assert_eq!(agents(&scene).await, [0, 0, 0]);
+    assert_eq!(agents(&fixture).await, [0, 0, 0]);
 
-    let agent = scene.agent("eu").await;
-    assert_eq!(agents(&scene).await, [1, 0, 0]);
+    let agent = fixture.agent("eu").await;
+    assert_eq!(agents(&fixture).await, [1, 0, 0]);
     agent.leave().await;
-    assert_eq!(agents(&scene).await, [0, 1, 0]);
+    assert_eq!(agents(&fixture).await, [0, 1, 0]);
 
     let r#ref = agent.id.to_string();
     let revoke = v1::RevokeAgentRequest {
@@ -38,6 +38,6 @@ async fn a_region_exports_every_agent_state_from_its_creation() {
         r#ref,
     };
     fleet.revoke_agent(revoke).await.unwrap();
-    assert_eq!(agents(&scene).await, [0, 0, 1]);
-    scene.stop().await;
+    assert_eq!(agents(&fixture).await, [0, 0, 1]);
+    fixture.stop().await;
 }

@@ -16,26 +16,26 @@ use super::{api, create, get};
 
 #[tokio::test]
 async fn a_monitor_is_saved_shown_changed_and_removed() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let mut spec = api("https://example.com/health?key=secret");
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.bearer = "token".to_owned();
     }
-    let made = monitors
+    let created = monitors
         .create_monitor(create("api", spec))
         .await
         .unwrap()
         .into_inner();
-    assert_eq!(made.kind, "http");
-    assert_eq!(made.spec.as_ref().unwrap().regions, ["us-east"]);
-    let text = format!("{made:?}");
+    assert_eq!(created.kind, "http");
+    assert_eq!(created.spec.as_ref().unwrap().regions, ["us-east"]);
+    let text = format!("{created:?}");
     assert!(
         !text.contains("secret") && !text.contains("\"token\""),
         "{text}"
     );
-    let state = made.state.unwrap();
+    let state = created.state.unwrap();
     assert_eq!(state.status(), v1::MonitorStatus::Unknown);
     assert_eq!(state.quorum.unwrap().assigned, 1);
 
@@ -48,7 +48,7 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
         project: String::new(),
         r#ref: "api".to_owned(),
         monitor: Some(v1::Monitor {
-            etag: made.etag.clone(),
+            etag: created.etag.clone(),
             spec: Some(v1::MonitorSpec {
                 interval: Some(duration(Duration::from_secs(5))),
                 ..v1::MonitorSpec::default()
@@ -74,7 +74,7 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
     );
     let stale = monitors.update_monitor(change).await.unwrap_err();
     assert_eq!(stale.code(), Code::Aborted, "{stale}");
-    let stored = scene.engine.monitor("api").unwrap();
+    let stored = fixture.engine.monitor("api").unwrap();
     let http = stored.spec.kind.http().unwrap();
     assert_eq!(
         http.bearer.as_ref().map(|bearer| bearer.expose()),
@@ -83,7 +83,7 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
 
     let pause = v1::PauseMonitorRequest {
         project: String::new(),
-        r#ref: made.id.clone(),
+        r#ref: created.id.clone(),
     };
     let paused = monitors.pause(pause).await.unwrap().into_inner();
     assert!(paused.paused);
@@ -102,14 +102,14 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
         monitors.get_monitor(get("api")).await.unwrap_err().code(),
         Code::NotFound
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let fields = |status: &tonic::Status| -> Vec<String> {
         let bad = status.get_details_bad_request().expect("fields");
         bad.field_violations
@@ -121,43 +121,43 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
     let mut bad = api("not a url");
     bad.quorum = "5".to_owned();
     bad.timeout = Some(duration(Duration::from_secs(60)));
-    let refused = monitors.create_monitor(create("-", bad)).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    assert_eq!(fields(&refused), ["name", "http.url", "timeout", "quorum"]);
+    let rejected = monitors.create_monitor(create("-", bad)).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    assert_eq!(fields(&rejected), ["name", "http.url", "timeout", "quorum"]);
 
     let mut dangling = api("https://example.com");
     dangling.notify = vec!["nobody".to_owned()];
-    let refused = monitors
+    let rejected = monitors
         .create_monitor(create("api", dangling))
         .await
         .unwrap_err();
     assert_eq!(
-        refused.code(),
+        rejected.code(),
         Code::FailedPrecondition,
         "a reference that leads nowhere"
     );
-    assert_eq!(fields(&refused), ["notify"]);
+    assert_eq!(fields(&rejected), ["notify"]);
 
     let nothing = v1::CreateMonitorRequest::default();
-    let refused = monitors.create_monitor(nothing).await.unwrap_err();
-    assert_eq!(fields(&refused), ["monitor"]);
+    let rejected = monitors.create_monitor(nothing).await.unwrap_err();
+    assert_eq!(fields(&rejected), ["monitor"]);
 
     let huge = "x".repeat(400_000);
-    let refused = monitors
+    let rejected = monitors
         .create_monitor(create(&huge, api(&huge)))
         .await
         .unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    let refused = monitors
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    let rejected = monitors
         .get_monitor(get(&"é".repeat(100_000)))
         .await
         .unwrap_err();
-    assert_eq!(refused.code(), Code::NotFound);
+    assert_eq!(rejected.code(), Code::NotFound);
     let larger = "x".repeat(vigilmon_proto::limits::REQUEST_MAX);
-    let refused = monitors
+    let rejected = monitors
         .create_monitor(create(&larger, api("https://example.com")))
         .await;
-    assert_eq!(refused.unwrap_err().code(), Code::OutOfRange);
+    assert_eq!(rejected.unwrap_err().code(), Code::OutOfRange);
 
     let list = v1::ListMonitorsRequest {
         page_token: "x".to_owned(),
@@ -167,15 +167,15 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
         fields(&monitors.list_monitors(list).await.unwrap_err()),
         ["page_token"]
     );
-    assert_eq!(scene.engine.directory().read().monitors().count(), 0);
-    scene.stop().await;
+    assert_eq!(fixture.engine.directory().read().monitors().count(), 0);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn pagination_returns_every_monitor_once() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     for n in 0..5 {
         let request = create(&format!("m{n}"), api("https://example.com"));
         monitors.create_monitor(request).await.unwrap();
@@ -197,14 +197,14 @@ async fn pagination_returns_every_monitor_once() {
         }
     }
     assert_eq!(names, ["m0", "m1", "m2", "m3", "m4"]);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn the_list_is_filtered_by_status_and_labels() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     for (name, team) in [("m0", "web"), ("m1", "web"), ("m2", "web"), ("m3", "mail")] {
         let mut spec = api("https://example.com");
         spec.labels.insert("team".to_owned(), team.to_owned());
@@ -239,51 +239,51 @@ async fn the_list_is_filtered_by_status_and_labels() {
     let both = [paused[0], v1::MonitorStatus::Unknown.into()];
     assert_eq!(list(&both, &[], "").await.unwrap().1, 4);
     assert_eq!(list(&[], &[("team", "none")], "").await.unwrap().1, 0);
-    let refused = list(&[99], &[], "").await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
-    scene.stop().await;
+    let rejected = list(&[99], &[], "").await.unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_on_demand_check_returns_one_result_per_region() {
-    let scene = Fixture::start().await;
-    let mut agent = scene.agent("us-east").await;
-    let by = vigilmon_engine::engine::Actor::coordinator();
+    let fixture = Fixture::start().await;
+    let mut agent = fixture.agent("us-east").await;
+    let actor = vigilmon_engine::engine::Actor::coordinator();
     let empty = vigilmon_common::name::Region::parse("eu-west").unwrap();
-    scene.engine.add_region(by, empty).await.unwrap();
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    fixture.engine.add_region(actor, empty).await.unwrap();
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let request = v1::CheckMonitorRequest {
         project: String::new(),
         target: Some(v1::check_monitor_request::Target::Spec(api(
             "https://example.com",
         ))),
     };
-    let mut rows = monitors.check(request).await.unwrap().into_inner();
-    let first = rows.message().await.unwrap().unwrap();
+    let mut results = monitors.check(request).await.unwrap().into_inner();
+    let first = results.message().await.unwrap().unwrap();
     assert_eq!(
         (first.region.as_str(), first.outcome()),
         ("eu-west", v1::Outcome::Inconclusive)
     );
     assert_eq!(first.reason.unwrap().code, "region_lost");
-    let asked = agent.asked().await;
-    assert!(asked.answer, "it makes no vote");
-    let now = scene.engine.clock().now();
+    let check_request = agent.asked().await;
+    assert!(check_request.answer, "it makes no vote");
+    let now = fixture.engine.clock().now();
     let seen = agent.result(
         vigilmon_common::id::MonitorId::from_bytes([0; 16]),
         vigilmon_common::monitor::Meaning(0),
         now,
         down(),
     );
-    scene.engine.answer(asked.nonce, Ok(seen));
-    let second = rows.message().await.unwrap().unwrap();
+    fixture.engine.answer(check_request.nonce, Ok(seen));
+    let second = results.message().await.unwrap().unwrap();
     assert_eq!(
         (second.region.as_str(), second.agent.as_str()),
         ("us-east", "us-east-1")
     );
     assert_eq!(second.outcome(), v1::Outcome::Down);
     assert_eq!(second.reason.unwrap().status_code, Some(503));
-    assert!(rows.message().await.unwrap().is_none());
-    scene.stop().await;
+    assert!(results.message().await.unwrap().is_none());
+    fixture.stop().await;
 }
 
 #[tokio::test]
@@ -313,10 +313,10 @@ async fn a_newer_check_type_runs_on_agents_that_advertise_it() {
 }
 
 async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
-    let scene = Fixture::start().await;
-    let old = scene.agent_that_can("eu-west", &["http"]).await;
-    let new = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let old = fixture.agent_that_can("eu-west", &["http"]).await;
+    let new = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let request = v1::CreateMonitorRequest {
         project: String::new(),
         monitor: Some(v1::Monitor {
@@ -326,14 +326,14 @@ async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
         }),
         ..Default::default()
     };
-    let made = monitors.create_monitor(request).await.unwrap().into_inner();
-    let regions = made.state.unwrap().regions;
+    let created = monitors.create_monitor(request).await.unwrap().into_inner();
+    let regions = created.state.unwrap().regions;
     let reason = |region: &v1::RegionState| region.reason.clone().map(|reason| reason.code);
     assert_eq!(reason(&regions[0]).as_deref(), Some("agent_capability"));
     assert!(regions[0].because.contains("upgrade them"));
     assert_eq!(reason(&regions[1]), None);
     let assigned = |agent: &FakeAgent| {
-        let directory = scene.engine.directory().read();
+        let directory = fixture.engine.directory().read();
         directory.agents()[&agent.id].monitors
     };
     assert_eq!((assigned(&old), assigned(&new)), (0, 1));
@@ -342,22 +342,22 @@ async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
         project: String::new(),
         target: Some(v1::check_monitor_request::Target::Spec(spec)),
     };
-    let mut rows = monitors.check(request).await.unwrap().into_inner();
-    let first = rows.message().await.unwrap().unwrap();
+    let mut results = monitors.check(request).await.unwrap().into_inner();
+    let first = results.message().await.unwrap().unwrap();
     assert_eq!(first.region, "eu-west");
     assert_eq!(first.reason.unwrap().code, "agent_capability");
 
-    // Its newer version gets the monitor at once.
-    let newer = scene.agent("eu-west").await;
+    // An upgraded agent is assigned the monitor immediately.
+    let newer = fixture.agent("eu-west").await;
     assert_eq!(assigned(&newer), 1);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_region_that_denies_the_target_reports_the_reason_instead_of_voting() {
-    let scene = Fixture::start().await;
-    let agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let request = v1::CreateMonitorRequest {
         project: String::new(),
         monitor: Some(v1::Monitor {
@@ -367,13 +367,15 @@ async fn a_region_that_denies_the_target_reports_the_reason_instead_of_voting() 
         }),
         ..Default::default()
     };
-    let made = monitors.create_monitor(request).await.unwrap().into_inner();
+    let created = monitors.create_monitor(request).await.unwrap().into_inner();
     let reject = Reject {
-        monitor: made.id.parse().unwrap(),
+        monitor: created.id.parse().unwrap(),
         why: RejectWhy::AddressDenied,
         text: "10.0.0.1 is a private address; start the agents with --allow-net".to_owned(),
     };
-    scene.engine.agent_said(agent.id, None, Some(vec![reject]));
+    fixture
+        .engine
+        .agent_said(agent.id, None, Some(vec![reject]));
     let request = v1::GetStateRequest {
         project: String::new(),
         r#ref: "inner".to_owned(),
@@ -384,21 +386,25 @@ async fn a_region_that_denies_the_target_reports_the_reason_instead_of_voting() 
     let reason = region.reason.clone().unwrap();
     assert_eq!(reason.code, "address_denied");
     assert!(reason.text.contains("--allow-net"), "{reason:?}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut admin = MonitorServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut admin = MonitorServiceClient::new(fixture.authorized());
     let editor = NewApiToken {
         role: Role::Editor,
         ..NewApiToken::admin("edits")
     };
-    let by = Actor::coordinator();
-    let (_, editor) = scene.engine.create_api_token(by, editor).await.unwrap();
-    let mut editor = MonitorServiceClient::new(scene.with_token(&editor));
+    let actor = Actor::coordinator();
+    let (_, editor) = fixture
+        .engine
+        .create_api_token(actor, editor)
+        .await
+        .unwrap();
+    let mut editor = MonitorServiceClient::new(fixture.with_token(&editor));
     let spec = |url: &str| {
         let mut spec = api(url);
         if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
@@ -428,7 +434,7 @@ async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
     let violations = rejected.get_details_bad_request().unwrap().field_violations;
     assert_eq!(violations[0].field, "http.bearer");
     assert_eq!(
-        scene.engine.monitor("api").unwrap().spec.kind.host(),
+        fixture.engine.monitor("api").unwrap().spec.kind.host(),
         "example.com"
     );
     for allowed in [
@@ -446,7 +452,7 @@ async fn only_an_admin_can_send_a_stored_secret_to_another_host() {
         "{}",
         saved.advice
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
@@ -454,17 +460,17 @@ async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it(
     use vigilmon_common::id::ProjectId;
     use vigilmon_common::project::{Project, ProjectName};
 
-    let scene = Fixture::start().await;
-    let old = scene.agent_that_can("eu-west", &["http"]).await;
-    let new = scene.agent("us-east").await;
+    let fixture = Fixture::start().await;
+    let old = fixture.agent_that_can("eu-west", &["http"]).await;
+    let new = fixture.agent("us-east").await;
     let project = Project {
         id: ProjectId::from_bytes([7; 16]),
         name: ProjectName::parse("acme").unwrap(),
         trusted: false,
         ..Project::default_project()
     };
-    let by = vigilmon_engine::engine::Actor::coordinator();
-    scene.engine.create_project(by, project).await.unwrap();
+    let actor = vigilmon_engine::engine::Actor::coordinator();
+    fixture.engine.create_project(actor, project).await.unwrap();
     let request = v1::CreateMonitorRequest {
         project: "acme".to_owned(),
         monitor: Some(v1::Monitor {
@@ -474,14 +480,14 @@ async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it(
         }),
         ..Default::default()
     };
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let created = monitors.create_monitor(request).await.unwrap().into_inner();
     let because = &created.state.unwrap().regions[0].because;
     assert!(because.contains("too old"), "{because}");
     let assigned = |agent: &FakeAgent| {
-        let directory = scene.engine.directory().read();
+        let directory = fixture.engine.directory().read();
         directory.agents()[&agent.id].monitors
     };
     assert_eq!((assigned(&old), assigned(&new)), (0, 1));
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -18,52 +18,52 @@ fn team(name: &str) -> HashMap<String, String> {
     [("team".to_owned(), name.to_owned())].into()
 }
 
-async fn add_monitor(scene: &Fixture, name: &str, of_team: &str) {
+async fn add_monitor(fixture: &Fixture, name: &str, team_name: &str) {
     let spec = v1::MonitorSpec {
-        labels: team(of_team),
+        labels: team(team_name),
         ..api("https://example.com")
     };
-    let mut client = MonitorServiceClient::new(scene.authorized());
+    let mut client = MonitorServiceClient::new(fixture.authorized());
     client.create_monitor(create(name, spec)).await.unwrap();
 }
 
-async fn add_heartbeat(scene: &Fixture, name: &str, of_team: &str) {
+async fn add_heartbeat(fixture: &Fixture, name: &str, team_name: &str) {
     let every = duration(Duration::from_hours(1));
     let request = v1::CreateHeartbeatRequest {
         heartbeat: Some(v1::Heartbeat {
             name: name.to_owned(),
             spec: Some(v1::HeartbeatSpec {
                 schedule: Some(v1::heartbeat_spec::Schedule::Every(every)),
-                labels: team(of_team),
+                labels: team(team_name),
                 ..Default::default()
             }),
             ..Default::default()
         }),
         ..Default::default()
     };
-    let mut client = HeartbeatServiceClient::new(scene.authorized());
+    let mut client = HeartbeatServiceClient::new(fixture.authorized());
     client.create_heartbeat(request).await.unwrap();
 }
 
 /// Sorted by name: `Z`, `a`, `b-job`, `c`, `d`, `e-job`, `f-job`, `öl`, `支付`.
 async fn scene() -> Fixture {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
     for name in ["支付", "a", "öl", "d"] {
-        add_monitor(&scene, name, "web").await;
+        add_monitor(&fixture, name, "web").await;
     }
     for name in ["c", "Z"] {
-        add_monitor(&scene, name, "mail").await;
+        add_monitor(&fixture, name, "mail").await;
     }
-    for (name, of_team) in [("f-job", "web"), ("b-job", "web"), ("e-job", "mail")] {
-        add_heartbeat(&scene, name, of_team).await;
+    for (name, team_name) in [("f-job", "web"), ("b-job", "web"), ("e-job", "mail")] {
+        add_heartbeat(&fixture, name, team_name).await;
     }
-    scene
+    fixture
 }
 
 /// The names on a page of two monitors, and the total.
 async fn monitors(
-    scene: &Fixture,
+    fixture: &Fixture,
     labels: HashMap<String, String>,
     token: &str,
     skip: i32,
@@ -75,7 +75,7 @@ async fn monitors(
         skip,
         ..Default::default()
     };
-    let mut client = MonitorServiceClient::new(scene.authorized());
+    let mut client = MonitorServiceClient::new(fixture.authorized());
     let page = client.list_monitors(request).await.unwrap().into_inner();
     let names: Vec<String> = page.monitors.into_iter().map(|it| it.name).collect();
     (names.join(" "), page.total_size)

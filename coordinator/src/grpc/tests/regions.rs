@@ -17,24 +17,24 @@ fn spec(regions: &[&str]) -> v1::MonitorSpec {
     }
 }
 
-async fn add(scene: &Fixture, name: &str, spec: v1::MonitorSpec) -> v1::Monitor {
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+async fn add(fixture: &Fixture, name: &str, spec: v1::MonitorSpec) -> v1::Monitor {
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let created = monitors.create_monitor(create(name, spec)).await;
     created.unwrap().into_inner()
 }
 
-async fn add_token(scene: &Fixture, region: &str) -> v1::AgentToken {
+async fn add_token(fixture: &Fixture, region: &str) -> v1::AgentToken {
     let request = v1::CreateAgentTokenRequest {
         region: region.to_owned(),
         ..Default::default()
     };
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let created = fleet.create_agent_token(request).await.unwrap();
     created.into_inner().token.unwrap()
 }
 
 async fn reassign(
-    scene: &Fixture,
+    fixture: &Fixture,
     (old, new): (&str, &str),
     dry_run: bool,
 ) -> Result<v1::ReassignRegionResponse, Status> {
@@ -44,18 +44,18 @@ async fn reassign(
         dry_run,
         ..Default::default()
     };
-    let mut config = ConfigServiceClient::new(scene.authorized());
+    let mut config = ConfigServiceClient::new(fixture.authorized());
     Ok(config.reassign_region(request).await?.into_inner())
 }
 
-fn regions(scene: &Fixture, monitor: &str) -> String {
-    let monitor = scene.engine.monitor(monitor).unwrap();
+fn regions(fixture: &Fixture, monitor: &str) -> String {
+    let monitor = fixture.engine.monitor(monitor).unwrap();
     let regions: Vec<_> = monitor.spec.regions.iter().map(|r| r.as_str()).collect();
     regions.join(",")
 }
 
-async fn region_findings(scene: &Fixture) -> Vec<v1::Finding> {
-    let mut admin = AdminServiceClient::new(scene.authorized());
+async fn region_findings(fixture: &Fixture) -> Vec<v1::Finding> {
+    let mut admin = AdminServiceClient::new(fixture.authorized());
     let response = admin.diagnose(v1::DiagnoseRequest {}).await.unwrap();
     let mut findings = response.into_inner().findings;
     findings.retain(|one| one.check == "regions" && one.level() != v1::FindingLevel::Ok);
@@ -64,13 +64,13 @@ async fn region_findings(scene: &Fixture) -> Vec<v1::Finding> {
 
 #[tokio::test]
 async fn saving_a_monitor_warns_if_too_few_regions_have_agents() {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("a").await;
-    add_token(&scene, "b").await;
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("a").await;
+    add_token(&fixture, "b").await;
     let warning = "the quorum (2 of 2 regions) cannot be reached because there is no agent in b";
-    let added = add(&scene, "api", spec(&[])).await;
+    let added = add(&fixture, "api", spec(&[])).await;
     assert!(added.advice.contains(warning), "{}", added.advice);
-    let covered = add(&scene, "web", spec(&["a"])).await;
+    let covered = add(&fixture, "web", spec(&["a"])).await;
     assert!(!covered.advice.contains("no agent"), "{}", covered.advice);
 
     let request = v1::PlanRequest {
@@ -80,22 +80,22 @@ async fn saving_a_monitor_warns_if_too_few_regions_have_agents() {
         }),
         ..Default::default()
     };
-    let mut config = ConfigServiceClient::new(scene.authorized());
+    let mut config = ConfigServiceClient::new(fixture.authorized());
     let steps = config.plan(request).await.unwrap().into_inner().steps;
     assert!(steps[0].advice.contains(warning), "{steps:?}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn revoking_the_last_agent_of_a_region_warns_about_its_monitors() {
-    let scene = Fixture::start().await;
-    let (a, b) = (scene.agent("a").await, scene.agent("b").await);
-    let _c = scene.agent("c").await;
-    add(&scene, "api", spec(&[])).await;
-    let mut fleet = FleetServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let (a, b) = (fixture.agent("a").await, fixture.agent("b").await);
+    let _c = fixture.agent("c").await;
+    add(&fixture, "api", spec(&[])).await;
+    let mut fleet = FleetServiceClient::new(fixture.authorized());
     let spare = v1::RevokeAgentTokenRequest {
         project: String::new(),
-        r#ref: add_token(&scene, "a").await.id,
+        r#ref: add_token(&fixture, "a").await.id,
     };
     let revoked = fleet.revoke_agent_token(spare).await.unwrap().into_inner();
     assert_eq!(revoked.warning, "");
@@ -125,59 +125,59 @@ async fn revoking_the_last_agent_of_a_region_warns_about_its_monitors() {
     });
     let warning = revoked.await.unwrap().into_inner().warning;
     assert!(warning.contains("api cannot reach a quorum"), "{warning}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_idle_region_is_reported_until_it_is_assigned() {
-    let scene = Fixture::start().await;
-    let _a = scene.agent("a").await;
-    assert_eq!(region_findings(&scene).await, []);
-    add(&scene, "api", spec(&[])).await;
+    let fixture = Fixture::start().await;
+    let _a = fixture.agent("a").await;
+    assert_eq!(region_findings(&fixture).await, []);
+    add(&fixture, "api", spec(&[])).await;
     let command = "vigilmon region assign b";
-    assert!(add_token(&scene, "b").await.warning.contains(command));
-    let findings = region_findings(&scene).await;
+    assert!(add_token(&fixture, "b").await.warning.contains(command));
+    let findings = region_findings(&fixture).await;
     assert!(
         findings[0]
             .text
             .starts_with("b has no agent and no monitors")
     );
-    let _b = scene.agent("b").await;
-    let findings = region_findings(&scene).await;
+    let _b = fixture.agent("b").await;
+    let findings = region_findings(&fixture).await;
     assert!(findings[0].remedy.contains(command), "{findings:?}");
 
-    let planned = reassign(&scene, ("", "b"), true).await.unwrap();
-    assert_eq!(regions(&scene, "api"), "a");
-    assert_eq!(reassign(&scene, ("", "b"), false).await.unwrap(), planned);
-    assert_eq!(regions(&scene, "api"), "a,b");
-    assert_eq!(region_findings(&scene).await, []);
-    let again = reassign(&scene, ("", "b"), false).await.unwrap();
+    let planned = reassign(&fixture, ("", "b"), true).await.unwrap();
+    assert_eq!(regions(&fixture, "api"), "a");
+    assert_eq!(reassign(&fixture, ("", "b"), false).await.unwrap(), planned);
+    assert_eq!(regions(&fixture, "api"), "a,b");
+    assert_eq!(region_findings(&fixture).await, []);
+    let again = reassign(&fixture, ("", "b"), false).await.unwrap();
     assert_eq!((again.steps.len(), again.unchanged), (0, 1));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_region_change_lists_every_problem_and_changes_all_monitors_or_none() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     for region in ["a", "b", "c"] {
-        add_token(&scene, region).await;
+        add_token(&fixture, region).await;
     }
-    add(&scene, "both", spec(&["a", "b"])).await;
-    add(&scene, "other", spec(&["b"])).await;
+    add(&fixture, "both", spec(&["a", "b"])).await;
+    add(&fixture, "other", spec(&["b"])).await;
     for n in 0..20 {
-        add(&scene, &format!("only-{n}"), spec(&["a"])).await;
+        add(&fixture, &format!("only-{n}"), spec(&["a"])).await;
     }
-    let problems = reassign(&scene, ("a", ""), true).await.unwrap().problems;
+    let problems = reassign(&fixture, ("a", ""), true).await.unwrap().problems;
     assert_eq!(problems.len(), 20);
-    let rejected = reassign(&scene, ("a", ""), false).await.unwrap_err();
+    let rejected = reassign(&fixture, ("a", ""), false).await.unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
-    assert_eq!(regions(&scene, "both"), "a,b");
-    let unknown = reassign(&scene, ("a", "typo"), false).await.unwrap_err();
+    assert_eq!(regions(&fixture, "both"), "a,b");
+    let unknown = reassign(&fixture, ("a", "typo"), false).await.unwrap_err();
     assert_eq!(unknown.code(), Code::NotFound);
 
-    let replaced = reassign(&scene, ("a", "c"), false).await.unwrap();
+    let replaced = reassign(&fixture, ("a", "c"), false).await.unwrap();
     assert_eq!((replaced.steps.len(), replaced.unchanged), (21, 1));
-    let after = ["both", "other", "only-0"].map(|name| regions(&scene, name));
+    let after = ["both", "other", "only-0"].map(|name| regions(&fixture, name));
     assert_eq!(after, ["b,c", "b", "c"]);
-    scene.stop().await;
+    fixture.stop().await;
 }

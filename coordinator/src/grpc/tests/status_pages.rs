@@ -12,7 +12,6 @@ use vigilmon_store::Role;
 use super::fixture::Fixture;
 use super::{api, create};
 
-/// A page that shows these.
 fn page(name: &str, monitors: &[&str]) -> v1::StatusPage {
     v1::StatusPage {
         name: name.to_owned(),
@@ -29,7 +28,7 @@ fn creation(page: v1::StatusPage) -> v1::CreateStatusPageRequest {
     }
 }
 
-/// A change of the page `acme`.
+/// An update request for the page `acme`.
 fn change(page: v1::StatusPage, paths: &[&str]) -> v1::UpdateStatusPageRequest {
     v1::UpdateStatusPageRequest {
         r#ref: "acme".to_owned(),
@@ -60,20 +59,20 @@ fn post(status: v1::PostStatus, text: &str) -> v1::CreatePostRequest {
     }
 }
 
-/// The fields that a refusal names.
-fn fields(refused: &Status) -> Vec<String> {
-    let details = refused.get_details_bad_request().expect("it names fields");
+/// The invalid fields listed in an error.
+fn fields(rejected: &Status) -> Vec<String> {
+    let details = rejected.get_details_bad_request().expect("it names fields");
     let fields = details.field_violations.into_iter();
     fields.map(|one| one.field).collect()
 }
 
-/// Two monitors, `api` and `shop`, and a heartbeat, `nightly`.
-async fn watch(scene: &Fixture) {
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+/// Creates the monitors `api` and `shop`, and the heartbeat `nightly`.
+async fn watch(fixture: &Fixture) {
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     for name in ["api", "shop"] {
-        let made = monitors.create_monitor(create(name, api("https://example.com")));
-        made.await.unwrap();
+        let created = monitors.create_monitor(create(name, api("https://example.com")));
+        created.await.unwrap();
     }
     let every = prost_types::Duration {
         seconds: 3600,
@@ -91,23 +90,23 @@ async fn watch(scene: &Fixture) {
         }),
         ..Default::default()
     };
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     heartbeats.create_heartbeat(nightly).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
-    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
+    let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let typed = ["Core/api=Public\u{a0}API", " shop", "nightly"];
     let shown = ["Core/api=Public API", "shop", "nightly"];
-    let made = pages.create_status_page(creation(page("acme", &typed)));
-    let made = made.await.unwrap().into_inner();
-    assert_eq!(made.url, "http://127.0.0.1:8440/status/acme");
-    assert_eq!(made.monitors, shown);
+    let created = pages.create_status_page(creation(page("acme", &typed)));
+    let created = created.await.unwrap().into_inner();
+    assert_eq!(created.url, "http://127.0.0.1:8440/status/acme");
+    assert_eq!(created.monitors, shown);
 
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let rename = v1::UpdateMonitorRequest {
         r#ref: "shop".to_owned(),
         monitor: Some(v1::Monitor {
@@ -125,7 +124,7 @@ async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
         ..Default::default()
     };
     monitors.delete_monitor(remove).await.unwrap();
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     let remove = v1::DeleteHeartbeatRequest {
         r#ref: "nightly".to_owned(),
         ..Default::default()
@@ -133,31 +132,31 @@ async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
     heartbeats.delete_heartbeat(remove).await.unwrap();
     let now = pages.get_status_page(wanted("acme")).await.unwrap();
     assert_eq!(now.into_inner().monitors, ["shop-2=shop"]);
-    // What is left can be saved as it was answered.
+    // The remaining entries can be saved exactly as they were returned.
     let saved = pages.update_status_page(change(page("", &["shop-2=shop"]), &["monitors"]));
     assert_eq!(saved.await.unwrap().into_inner().monitors, ["shop-2=shop"]);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_update_respects_its_field_mask_and_etag() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
-    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
+    let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let first = v1::StatusPage {
         accent: "#1F5F8B".to_owned(),
         host: "Status.Example.com".to_owned(),
         language: v1::Language::De.into(),
         ..page("acme", &["api"])
     };
-    let made = pages.create_status_page(creation(first)).await.unwrap();
-    let made = made.into_inner();
-    assert_eq!(made.accent, "#1f5f8b");
-    assert_eq!(made.url, "http://status.example.com:8440/");
+    let created = pages.create_status_page(creation(first)).await.unwrap();
+    let created = created.into_inner();
+    assert_eq!(created.accent, "#1f5f8b");
+    assert_eq!(created.url, "http://status.example.com:8440/");
 
     let titled = v1::StatusPage {
         title: "Acme Inc.".to_owned(),
-        etag: made.etag.clone(),
+        etag: created.etag.clone(),
         ..Default::default()
     };
     let saved = pages.update_status_page(change(titled.clone(), &["title"]));
@@ -165,15 +164,15 @@ async fn an_update_respects_its_field_mask_and_etag() {
     let expected = v1::StatusPage {
         title: "Acme Inc.".to_owned(),
         etag: saved.etag.clone(),
-        ..made.clone()
+        ..created.clone()
     };
     assert_eq!(saved, expected);
-    assert_ne!(saved.etag, made.etag);
+    assert_ne!(saved.etag, created.etag);
     let stale = pages.update_status_page(change(titled, &["title"])).await;
     assert_eq!(stale.unwrap_err().code(), Code::Aborted);
     let stale = v1::DeleteStatusPageRequest {
         r#ref: "acme".to_owned(),
-        etag: made.etag,
+        etag: created.etag,
         ..Default::default()
     };
     let stale = pages.delete_status_page(stale).await;
@@ -181,19 +180,22 @@ async fn an_update_respects_its_field_mask_and_etag() {
     let unknown = pages.update_status_page(change(page("", &[]), &["colour"]));
     assert_eq!(fields(&unknown.await.unwrap_err()), ["update_mask"]);
 
-    // Without a mask all is as given, but for a name that is not.
-    let whole = pages.update_status_page(change(page("", &["shop"]), &[]));
-    let whole = whole.await.unwrap().into_inner();
-    assert_eq!((whole.name.as_str(), whole.accent.as_str()), ("acme", ""));
-    assert_eq!(whole.url, "http://127.0.0.1:8440/status/acme");
-    scene.stop().await;
+    // Without a mask the page is replaced, but an empty name keeps the current one.
+    let replaced = pages.update_status_page(change(page("", &["shop"]), &[]));
+    let replaced = replaced.await.unwrap().into_inner();
+    assert_eq!(
+        (replaced.name.as_str(), replaced.accent.as_str()),
+        ("acme", "")
+    );
+    assert_eq!(replaced.url, "http://127.0.0.1:8440/status/acme");
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
-    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
+    let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let settings = |page: v1::StatusPage| {
         (
             page.password,
@@ -217,27 +219,30 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
     let reset = pages.update_status_page(change(page("", &[]), &mask));
     let defaults = (Some(String::new()), Some(false), Some(300));
     assert_eq!(settings(reset.await.unwrap().into_inner()), defaults);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn all_problems_of_a_page_are_reported_together() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
-    let mut pages = StatusPageServiceClient::new(scene.authorized());
-    let wrong = v1::StatusPage {
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
+    let mut pages = StatusPageServiceClient::new(fixture.authorized());
+    let invalid = v1::StatusPage {
         title: String::new(),
         logo: "https://example.com/logo.png".to_owned(),
         accent: "#ffd400".to_owned(),
         host: "127.0.0.1".to_owned(),
         ..page("Acme Inc.", &["api", "ghost", "shop=api"])
     };
-    let refused = pages.create_status_page(creation(wrong)).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument);
+    let rejected = pages
+        .create_status_page(creation(invalid))
+        .await
+        .unwrap_err();
+    assert_eq!(rejected.code(), Code::InvalidArgument);
     let named = [
         "name", "title", "monitors", "monitors", "logo", "accent", "host",
     ];
-    assert_eq!(fields(&refused), named, "{refused}");
+    assert_eq!(fields(&rejected), named, "{rejected}");
     let ghost = pages.create_status_page(creation(page("acme", &["api", "ghost"])));
     let ghost = ghost.await.unwrap_err();
     assert_eq!(ghost.code(), Code::FailedPrecondition);
@@ -247,30 +252,30 @@ async fn all_problems_of_a_page_are_reported_together() {
         host: "status.example.com".to_owned(),
         ..page(name, &["api"])
     };
-    let made = pages.create_status_page(creation(with_host("acme"))).await;
-    made.unwrap();
+    let created = pages.create_status_page(creation(with_host("acme"))).await;
+    created.unwrap();
     let taken = pages.create_status_page(creation(with_host("acme"))).await;
     assert_eq!(taken.unwrap_err().code(), Code::AlreadyExists);
     let taken = pages.create_status_page(creation(with_host("other"))).await;
     assert_eq!(fields(&taken.unwrap_err()), ["host"]);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn posts_are_numbered_and_can_be_deleted() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
-    let mut pages = StatusPageServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
+    let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let none = pages.create_post(post(v1::PostStatus::Resolved, "x")).await;
     assert_eq!(none.unwrap_err().code(), Code::NotFound);
-    let made = pages.create_status_page(creation(page("acme", &["api"])));
-    let etag = made.await.unwrap().into_inner().etag;
+    let created = pages.create_status_page(creation(page("acme", &["api"])));
+    let etag = created.await.unwrap().into_inner().etag;
     for (status, text, field) in [
         (v1::PostStatus::Unspecified, "x", "status"),
         (v1::PostStatus::Resolved, " \n", "text"),
     ] {
-        let refused = pages.create_post(post(status, text)).await.unwrap_err();
-        assert_eq!(fields(&refused), [field]);
+        let rejected = pages.create_post(post(status, text)).await.unwrap_err();
+        assert_eq!(fields(&rejected), [field]);
     }
     for (status, text) in [
         (v1::PostStatus::Investigating, "We look into it.\r\n"),
@@ -303,30 +308,30 @@ async fn posts_are_numbered_and_can_be_deleted() {
         ..Default::default()
     };
     pages.delete_status_page(remove).await.unwrap();
-    let anew = pages.create_status_page(creation(page("acme", &["api"])));
-    anew.await.unwrap();
-    let anew = pages.get_status_page(wanted("acme")).await.unwrap();
-    assert_eq!(anew.into_inner().posts, [], "they went with the page");
-    scene.stop().await;
+    let recreated = pages.create_status_page(creation(page("acme", &["api"])));
+    recreated.await.unwrap();
+    let recreated = pages.get_status_page(wanted("acme")).await.unwrap();
+    assert_eq!(recreated.into_inner().posts, [], "they went with the page");
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn viewers_read_pages_and_editors_change_them() {
-    let scene = Fixture::start().await;
-    watch(&scene).await;
+    let fixture = Fixture::start().await;
+    watch(&fixture).await;
     let mut tokens = Vec::new();
     for role in [Role::Viewer, Role::Editor] {
         let token = NewApiToken {
             role,
             ..NewApiToken::admin(role.as_str())
         };
-        let made = scene.engine.create_api_token(Actor::coordinator(), token);
-        tokens.push(made.await.unwrap().1);
+        let created = fixture.engine.create_api_token(Actor::coordinator(), token);
+        tokens.push(created.await.unwrap().1);
     }
-    let mut viewer = StatusPageServiceClient::new(scene.with_token(&tokens[0]));
-    let mut editor = StatusPageServiceClient::new(scene.with_token(&tokens[1]));
-    let made = editor.create_status_page(creation(page("acme", &["api"])));
-    made.await.unwrap();
+    let mut viewer = StatusPageServiceClient::new(fixture.with_token(&tokens[0]));
+    let mut editor = StatusPageServiceClient::new(fixture.with_token(&tokens[1]));
+    let created = editor.create_status_page(creation(page("acme", &["api"])));
+    created.await.unwrap();
     let list = viewer.list_status_pages(v1::ListStatusPagesRequest::default());
     assert_eq!(list.await.unwrap().into_inner().status_pages.len(), 1);
     viewer.get_status_page(wanted("acme")).await.unwrap();
@@ -340,8 +345,8 @@ async fn viewers_read_pages_and_editors_change_them() {
         number: 1,
         ..Default::default()
     };
-    let said = post(v1::PostStatus::Resolved, "x");
-    let refused = [
+    let post_request = post(v1::PostStatus::Resolved, "x");
+    let rejected = [
         viewer
             .create_status_page(creation(page("b", &["api"])))
             .await
@@ -351,13 +356,13 @@ async fn viewers_read_pages_and_editors_change_them() {
             .await
             .err(),
         viewer.delete_status_page(remove.clone()).await.err(),
-        viewer.create_post(said.clone()).await.err(),
+        viewer.create_post(post_request.clone()).await.err(),
         viewer.delete_post(first.clone()).await.err(),
     ];
-    let codes = refused.map(|refused| refused.map(|status| status.code()));
+    let codes = rejected.map(|rejected| rejected.map(|status| status.code()));
     assert_eq!(codes, [Some(Code::PermissionDenied); 5]);
-    editor.create_post(said).await.unwrap();
+    editor.create_post(post_request).await.unwrap();
     editor.delete_post(first).await.unwrap();
     editor.delete_status_page(remove).await.unwrap();
-    scene.stop().await;
+    fixture.stop().await;
 }

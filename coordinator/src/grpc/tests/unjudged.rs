@@ -17,17 +17,17 @@ use crate::fast_clock::FastClock;
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Adds a monitor that is checked once an hour, so that its votes outlast a test.
-async fn watch(scene: &Fixture, name: &str, regions: &[&str]) {
+async fn watch(fixture: &Fixture, name: &str, regions: &[&str]) {
     let mut spec = api("https://example.com");
     spec.regions = regions.iter().map(|&region| region.to_owned()).collect();
     spec.interval = Some(Duration::from_secs(3600).try_into().unwrap());
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     monitors.create_monitor(create(name, spec)).await.unwrap();
 }
 
-async fn report(scene: &Fixture, agent: &FakeAgent, name: &str, outcome: Outcome) {
-    let monitor = scene.engine.monitor(name).unwrap();
-    let now = scene.engine.clock().now();
+async fn report(fixture: &Fixture, agent: &FakeAgent, name: &str, outcome: Outcome) {
+    let monitor = fixture.engine.monitor(name).unwrap();
+    let now = fixture.engine.clock().now();
     let result = agent.result(monitor.id, monitor.spec.meaning(), now, outcome);
     agent.report(vec![result]).await;
 }
@@ -37,16 +37,17 @@ fn no_resolver() -> Outcome {
     Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, text))
 }
 
-/// Lets minutes pass until the open system incident is as wanted, or there is none.
+/// Advances the clock a minute at a time until the predicate holds for the open system incident
+/// with this code (`None` if there is none).
 async fn system(
-    scene: &Fixture,
+    fixture: &Fixture,
     clock: &FastClock,
     code: ReasonCode,
     wanted: impl Fn(Option<&Incident>) -> bool,
 ) -> Option<Arc<Incident>> {
     let found = async {
         loop {
-            let open = scene.engine.incidents(true).into_iter();
+            let open = fixture.engine.incidents(true).into_iter();
             let open = open.filter(|incident| incident.reason.code == code);
             let open = open.collect::<Vec<_>>();
             assert!(open.len() <= 1, "one incident for all");
@@ -68,8 +69,8 @@ fn affected(incident: &Incident) -> &[String] {
     }
 }
 
-async fn region_reason(scene: &Fixture, name: &str) -> v1::Reason {
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
+async fn region_reason(fixture: &Fixture, name: &str) -> v1::Reason {
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let monitor = monitors.get_monitor(get(name)).await.unwrap().into_inner();
     let mut regions = monitor.state.unwrap().regions;
     regions.remove(0).reason.expect("the region says why")
@@ -78,25 +79,27 @@ async fn region_reason(scene: &Fixture, name: &str) -> v1::Reason {
 #[tokio::test]
 async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     let clock = FastClock::start();
-    let scene = Fixture::start_by(clock.clone()).await;
-    let agent = scene.agent("us-east").await;
+    let fixture = Fixture::start_by(clock.clone()).await;
+    let agent = fixture.agent("us-east").await;
     for name in ["api", "cam", "web"] {
-        watch(&scene, name, &["us-east"]).await;
+        watch(&fixture, name, &["us-east"]).await;
     }
-    report(&scene, &agent, "web", Outcome::Up).await;
-    report(&scene, &agent, "api", no_resolver()).await;
-    let refused = Reject {
-        monitor: scene.engine.monitor("cam").unwrap().id,
+    report(&fixture, &agent, "web", Outcome::Up).await;
+    report(&fixture, &agent, "api", no_resolver()).await;
+    let rejection = Reject {
+        monitor: fixture.engine.monitor("cam").unwrap().id,
         why: RejectWhy::AddressDenied,
         text: "10.0.0.7 is a private address".to_owned(),
     };
-    scene.engine.agent_said(agent.id, None, Some(vec![refused]));
-    assert_eq!(region_reason(&scene, "api").await.code, "agent_resolver");
-    let reason = region_reason(&scene, "cam").await;
+    fixture
+        .engine
+        .agent_said(agent.id, None, Some(vec![rejection]));
+    assert_eq!(region_reason(&fixture, "api").await.code, "agent_resolver");
+    let reason = region_reason(&fixture, "cam").await;
     assert_eq!(reason.text, "10.0.0.7 is a private address");
 
     let code = ReasonCode::MonitorsUnjudged;
-    let open = system(&scene, &clock, code, |open| open.is_some()).await;
+    let open = system(&fixture, &clock, code, |open| open.is_some()).await;
     let open = open.unwrap();
     assert!(open.decided_at.since(open.started_at) >= MINUTE * 5);
     assert_eq!(affected(&open), ["api", "cam"]);
@@ -105,39 +108,42 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
         text.contains("the resolver does not answer (api)"),
         "{text}"
     );
-    let mut admin = AdminServiceClient::new(scene.authorized());
+    let mut admin = AdminServiceClient::new(fixture.authorized());
     let diagnosis = admin.diagnose(v1::DiagnoseRequest {}).await.unwrap();
     let findings = diagnosis.into_inner().findings;
     let about = findings.iter().filter(|f| f.text == *text);
     let about: Vec<_> = about.map(|f| (f.check.as_str(), f.level())).collect();
     assert_eq!(about, [("monitors", v1::FindingLevel::Fail)]);
 
-    report(&scene, &agent, "api", Outcome::Up).await;
-    let left = system(&scene, &clock, code, |open| {
+    report(&fixture, &agent, "api", Outcome::Up).await;
+    let left = system(&fixture, &clock, code, |open| {
         open.is_some_and(|open| affected(open) == ["cam"])
     });
     let left = left.await.unwrap();
     assert_eq!((left.id, left.seq()), (open.id, 1), "no message of its own");
-    scene.engine.agent_said(agent.id, None, Some(Vec::new()));
-    report(&scene, &agent, "cam", Outcome::Up).await;
-    system(&scene, &clock, code, |open| open.is_none()).await;
-    scene.stop().await;
+    fixture.engine.agent_said(agent.id, None, Some(Vec::new()));
+    report(&fixture, &agent, "cam", Outcome::Up).await;
+    system(&fixture, &clock, code, |open| open.is_none()).await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_lost_region_counts_only_the_monitors_that_lost_their_verdict_by_it() {
     let clock = FastClock::start();
-    let scene = Fixture::start_by(clock.clone()).await;
-    let (east, west) = (scene.agent("us-east").await, scene.agent("eu-west").await);
+    let fixture = Fixture::start_by(clock.clone()).await;
+    let (east, west) = (
+        fixture.agent("us-east").await,
+        fixture.agent("eu-west").await,
+    );
     for name in ["site", "blind"] {
-        watch(&scene, name, &["us-east", "eu-west"]).await;
-        report(&scene, &east, name, Outcome::Up).await;
+        watch(&fixture, name, &["us-east", "eu-west"]).await;
+        report(&fixture, &east, name, Outcome::Up).await;
     }
-    report(&scene, &west, "site", Outcome::Up).await;
-    report(&scene, &west, "blind", no_resolver()).await;
+    report(&fixture, &west, "site", Outcome::Up).await;
+    report(&fixture, &west, "blind", no_resolver()).await;
     clock.skip(MINUTE * 2);
     east.leave().await;
-    let lost = system(&scene, &clock, ReasonCode::RegionLost, |open| {
+    let lost = system(&fixture, &clock, ReasonCode::RegionLost, |open| {
         open.is_some()
     })
     .await;
@@ -148,5 +154,5 @@ async fn a_lost_region_counts_only_the_monitors_that_lost_their_verdict_by_it() 
         "{}",
         lost.reason.text
     );
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -13,15 +13,15 @@ use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use super::fixture::Fixture;
 use super::{api, create, get};
 
-/// A span, as days before now.
+/// Fetches all pages of a report. `since` and `until` are in days before now.
 async fn ask(
-    scene: &Fixture,
+    fixture: &Fixture,
     refs: &[&str],
     (since, until): (Option<i64>, Option<i64>),
 ) -> Result<Vec<v1::Uptime>, Status> {
-    let now = scene.engine.clock().now();
+    let now = fixture.engine.clock().now();
     let at = |days: i64| timestamp(now.moved(-days * 86_400_000));
-    let mut results = ResultServiceClient::new(scene.authorized());
+    let mut results = ResultServiceClient::new(fixture.authorized());
     let mut found = Vec::new();
     let mut page_token = String::new();
     loop {
@@ -43,12 +43,12 @@ async fn ask(
 }
 
 async fn scene() -> Fixture {
-    let scene = Fixture::start().await;
-    let _agent = scene.agent("us-east").await;
-    let mut monitors = MonitorServiceClient::new(scene.authorized());
-    let made = monitors.create_monitor(create("shop", api("https://example.com")));
-    made.await.unwrap();
-    let mut heartbeats = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let _agent = fixture.agent("us-east").await;
+    let mut monitors = MonitorServiceClient::new(fixture.authorized());
+    let created = monitors.create_monitor(create("shop", api("https://example.com")));
+    created.await.unwrap();
+    let mut heartbeats = HeartbeatServiceClient::new(fixture.authorized());
     let every = prost_types::Duration {
         seconds: 3600,
         nanos: 0,
@@ -66,7 +66,7 @@ async fn scene() -> Fixture {
         ..Default::default()
     };
     heartbeats.create_heartbeat(request).await.unwrap();
-    scene
+    fixture
 }
 
 #[tokio::test]
@@ -81,13 +81,13 @@ async fn a_report_has_the_requested_monitors_or_all_sorted_by_name() {
     let id = scene.engine.monitor("shop").unwrap().id.to_string();
     assert_eq!(names(&["shop", "backup", &id]).await, ["backup", "shop"]);
 
-    let refused = ask(&scene, &["shp", "shop", "bckup"], (None, None)).await;
-    let refused = refused.unwrap_err();
-    assert_eq!(refused.code(), Code::NotFound);
-    let said = "no monitor or heartbeat is named `shp` or `bckup`";
-    assert_eq!(refused.message(), said);
+    let rejected = ask(&scene, &["shp", "shop", "bckup"], (None, None)).await;
+    let rejected = rejected.unwrap_err();
+    assert_eq!(rejected.code(), Code::NotFound);
+    let expected = "no monitor or heartbeat is named `shp` or `bckup`";
+    assert_eq!(rejected.message(), expected);
 
-    // The job has never pinged: there is nothing to say of it.
+    // The job has never pinged, so it has no uptime.
     let backup = ask(&scene, &["backup"], (None, None)).await.unwrap();
     assert_eq!((backup[0].uptime_percent, backup[0].outages), (None, 0));
     let mut monitors = MonitorServiceClient::new(scene.authorized());
@@ -115,11 +115,11 @@ async fn an_invalid_period_is_rejected_with_a_remedy() {
     );
     let future = refused(Some(-1), Some(-2)).await;
     assert!(future.contains("is in the future"), "{future}");
-    let turned = refused(Some(5), Some(9)).await;
-    assert!(turned.contains("is not before the end"), "{turned}");
-    assert!(turned.contains("specify an earlier start"), "{turned}");
+    let reversed = refused(Some(5), Some(9)).await;
+    assert!(reversed.contains("is not before the end"), "{reversed}");
+    assert!(reversed.contains("specify an earlier start"), "{reversed}");
 
-    // The end of the year may lie ahead, and an end alone has a month before it.
+    // The end may be in the future. Without a start, the period is the month before the end.
     let year = ask(&scene, &["shop"], (Some(300), Some(-60)))
         .await
         .unwrap();

@@ -36,15 +36,15 @@ fn create(heartbeat: v1::Heartbeat) -> v1::CreateHeartbeatRequest {
     }
 }
 
-fn authenticate(scene: &Fixture, header: &str) -> Result<Viewer, String> {
+fn authenticate(fixture: &Fixture, header: &str) -> Result<Viewer, String> {
     let headers = [(http::header::AUTHORIZATION, header.parse().unwrap())];
-    let viewer = scene.gateway.authenticate(&headers.into_iter().collect());
+    let viewer = fixture.gateway.authenticate(&headers.into_iter().collect());
     viewer.map_err(|error| error.to_string())
 }
 
 /// The fields that the method's validator reports.
-async fn invalid_fields(scene: &Fixture, method: &str, request: impl Message) -> Vec<String> {
-    let viewer = authenticate(scene, &format!("Bearer {}", scene.token)).unwrap();
+async fn invalid_fields(fixture: &Fixture, method: &str, request: impl Message) -> Vec<String> {
+    let viewer = authenticate(fixture, &format!("Bearer {}", fixture.token)).unwrap();
     let method = Method::find(method).unwrap();
     let problems = method
         .validate(viewer, request.encode_to_vec().into())
@@ -58,26 +58,26 @@ async fn invalid_fields(scene: &Fixture, method: &str, request: impl Message) ->
 
 #[tokio::test]
 async fn a_malformed_authorization_header_is_explained() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     for (header, expected) in [
-        (scene.token.as_str(), "lacks the Bearer scheme"),
+        (fixture.token.as_str(), "lacks the Bearer scheme"),
         ("Basic abc", "lacks the Bearer scheme"),
         ("Bearer ", "is empty"),
         ("bearer vtk_wrong", "unknown, expired or revoked"),
     ] {
-        let error = authenticate(&scene, header).err().unwrap();
+        let error = authenticate(&fixture, header).err().unwrap();
         assert!(
-            error.contains(expected) && !error.contains(&scene.token),
+            error.contains(expected) && !error.contains(&fixture.token),
             "{error}"
         );
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_update_reports_conversion_and_validation_errors_together() {
-    let scene = Fixture::start().await;
-    let mut client = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut client = HeartbeatServiceClient::new(fixture.authorized());
     client
         .create_heartbeat(create(heartbeat("job", 60, &[])))
         .await
@@ -100,13 +100,13 @@ async fn an_update_reports_conversion_and_validation_errors_together() {
     ] {
         assert!(error.message().contains(expected), "{error}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() {
-    let scene = Fixture::start().await;
-    let mut client = HeartbeatServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut client = HeartbeatServiceClient::new(fixture.authorized());
     let job = create(heartbeat("job", 60, &[]));
     client.create_heartbeat(job.clone()).await.unwrap();
     assert_eq!(
@@ -114,17 +114,17 @@ async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() 
         Code::AlreadyExists
     );
     let request = create(heartbeat("job", -1, &[]));
-    let fields = invalid_fields(&scene, "HeartbeatService/CreateHeartbeat", request).await;
+    let fields = invalid_fields(&fixture, "HeartbeatService/CreateHeartbeat", request).await;
     assert_eq!(fields, ["name", "grace"]);
     let request = v1::UpdateHeartbeatRequest {
         r#ref: "job".to_owned(),
         heartbeat: Some(heartbeat("job", -1, &[])),
         ..Default::default()
     };
-    let fields = invalid_fields(&scene, "HeartbeatService/UpdateHeartbeat", request).await;
+    let fields = invalid_fields(&fixture, "HeartbeatService/UpdateHeartbeat", request).await;
     assert_eq!(fields, ["grace"], "a heartbeat keeps its own name");
 
-    let mut client = ChannelServiceClient::new(scene.authorized());
+    let mut client = ChannelServiceClient::new(fixture.authorized());
     let channel = |fallback: &str| {
         let webhook = v1::WebhookChannel {
             url: "https://example.org/".to_owned(),
@@ -144,34 +144,34 @@ async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() 
     client.create_channel(channel("")).await.unwrap();
     let error = client.create_channel(channel("nobody")).await.unwrap_err();
     assert_eq!(error.code(), Code::AlreadyExists);
-    let fields = invalid_fields(&scene, "ChannelService/CreateChannel", channel("nobody")).await;
+    let fields = invalid_fields(&fixture, "ChannelService/CreateChannel", channel("nobody")).await;
     assert_eq!(fields, ["name", "fallback"]);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn validators_report_every_invalid_field() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let region = v1::CreateRegionRequest {
         project: String::new(),
         private: false,
         id: "Not Valid".to_owned(),
         display_name: "x".repeat(500),
     };
-    let fields = invalid_fields(&scene, "FleetService/CreateRegion", region).await;
+    let fields = invalid_fields(&fixture, "FleetService/CreateRegion", region).await;
     assert_eq!(fields, ["name", "display_name"]);
     let post = v1::CreatePostRequest {
         post: Some(v1::StatusPagePost::default()),
         ..Default::default()
     };
-    let fields = invalid_fields(&scene, "StatusPageService/CreatePost", post).await;
+    let fields = invalid_fields(&fixture, "StatusPageService/CreatePost", post).await;
     assert_eq!(fields, ["status", "text"]);
     let token = v1::CreateTokenRequest {
         ttl: Some(seconds(0)),
         ..Default::default()
     };
     assert_eq!(
-        invalid_fields(&scene, "TokenService/CreateToken", token).await,
+        invalid_fields(&fixture, "TokenService/CreateToken", token).await,
         ["role", "ttl"]
     );
     let apply = v1::ApplyRequest {
@@ -182,16 +182,16 @@ async fn validators_report_every_invalid_field() {
         ..Default::default()
     };
     assert_eq!(
-        invalid_fields(&scene, "ConfigService/Apply", apply).await,
+        invalid_fields(&fixture, "ConfigService/Apply", apply).await,
         ["heartbeats[0].grace"]
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn too_many_escalation_steps_are_rejected_without_validating_each() {
-    let scene = Fixture::start().await;
-    let mut client = RouteServiceClient::new(scene.authorized());
+    let fixture = Fixture::start().await;
+    let mut client = RouteServiceClient::new(fixture.authorized());
     for (count, expected) in [
         (100, "too many escalation steps"),
         (100_000, "too many entries"),
@@ -209,5 +209,5 @@ async fn too_many_escalation_steps_are_rejected_without_validating_each() {
         assert!(error.message().contains(expected), "{error}");
         assert!(!error.message().contains("has no channel"), "{error}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -200,8 +200,8 @@ mod tests {
     #[tokio::test]
     async fn eof_is_deferred_until_no_ping_is_in_flight() {
         let active_pings = ActivePings::default();
-        let patience = (Activity::new(), Arc::default());
-        let mut connection = PingConnection::new(&b"ab"[..], active_pings.clone(), patience);
+        let activity = (Activity::new(), Arc::default());
+        let mut connection = PingConnection::new(&b"ab"[..], active_pings.clone(), activity);
         let mut two = [0; 2];
         let ping = active_pings.begin();
         connection.read_exact(&mut two).await.unwrap();

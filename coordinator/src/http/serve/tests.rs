@@ -15,14 +15,14 @@ use vigilmon_web::hosts::Peer;
 use super::*;
 use crate::http::routes::without_base;
 
-/// More than sockets keep on their way.
+/// Larger than the socket buffers.
 const LARGE: usize = 64 << 20;
 const GET: &[u8] = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n";
-/// How a client of HTTP/2 begins: the preface, and settings that change nothing.
+/// The HTTP/2 client preface with an empty SETTINGS frame.
 const TWO: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// The same, and takes not a byte of any answer.
+/// The preface with an initial window size of zero, which blocks every response body.
 const TWO_SHUT: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x06\x04\0\0\0\0\0\0\x04\0\0\0\0";
-/// Asks for `/` there: GET, http, the path, and the authority `x`.
+/// An HTTP/2 HEADERS frame for `GET http://x/`.
 const TWO_GET: &[u8] = b"\0\0\x06\x01\x05\0\0\0\x01\x82\x86\x84\x41\x01x";
 
 struct Scene {
@@ -70,7 +70,7 @@ impl Scene {
     }
 }
 
-/// Reads until the end of an answer.
+/// Reads until the end of a response.
 async fn answer(stream: &mut TcpStream) -> String {
     let mut text = Vec::new();
     while !text.ends_with(b"127.0.0.1") {
@@ -79,16 +79,17 @@ async fn answer(stream: &mut TcpStream) -> String {
     String::from_utf8(text).unwrap()
 }
 
-/// How long a client is kept that says how it begins, and then only that it is still there.
-async fn kept(mut stream: TcpStream, beginning: &[&[u8]]) -> Duration {
+/// Sends `prefix`, then only acknowledges HTTP/2 pings. Returns the time until the server closes
+/// the connection.
+async fn kept(mut stream: TcpStream, prefix: &[&[u8]]) -> Duration {
     let since = by_timers();
-    stream.write_all(&beginning.concat()).await.unwrap();
+    stream.write_all(&prefix.concat()).await.unwrap();
     let mut head = [0; 9];
     while stream.read_exact(&mut head).await.is_ok() {
-        let [_, more, less, kind, flags, ..] = head;
-        let mut rest = vec![0; usize::from(u16::from_be_bytes([more, less]))];
+        let [_, length_high, length_low, kind, flags, ..] = head;
+        let mut rest = vec![0; usize::from(u16::from_be_bytes([length_high, length_low]))];
         stream.read_exact(&mut rest).await.unwrap();
-        // A ping, which is no answer to one, is answered.
+        // Acknowledge a PING frame unless it is itself an ACK.
         if (kind, flags) == (6, 0) {
             head[4] = 1;
             let pong = [&head[..], &rest].concat();
@@ -102,32 +103,33 @@ async fn kept(mut stream: TcpStream, beginning: &[&[u8]]) -> Duration {
 
 #[tokio::test]
 async fn a_request_is_answered_and_its_peer_is_known() {
-    let scene = Scene::start().await;
-    let mut stream = scene.connect().await;
+    let fixture = Scene::start().await;
+    let mut stream = fixture.connect().await;
     stream.write_all(GET).await.unwrap();
     let answer = answer(&mut stream).await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     assert!(answer.contains("content-length: 9"), "{answer}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_without_request_headers_times_out() {
-    let scene = Scene::start().await;
-    for beginning in [&b""[..], b"PRI * HT", b"GET / HT", TWO] {
-        let mut stream = scene.connect().await;
-        stream.write_all(beginning).await.unwrap();
+    let fixture = Scene::start().await;
+    for prefix in [&b""[..], b"PRI * HT", b"GET / HT", TWO] {
+        let mut stream = fixture.connect().await;
+        stream.write_all(prefix).await.unwrap();
         let mut rest = Vec::new();
         let read = timeout(HEADER_TIMEOUT * 2, stream.read_to_end(&mut rest)).await;
-        assert!(read.is_ok(), "{beginning:?}");
+        assert!(read.is_ok(), "{prefix:?}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
-/// How long a client is kept that says how it begins, and then a byte now and again.
-async fn kept_trickling(mut stream: TcpStream, beginning: &str) -> (Duration, String) {
+/// Sends `prefix`, then one byte at intervals. Returns the time until the server closes the
+/// connection, and the response.
+async fn kept_trickling(mut stream: TcpStream, prefix: &str) -> (Duration, String) {
     let since = by_timers();
-    stream.write_all(beginning.as_bytes()).await.unwrap();
+    stream.write_all(prefix.as_bytes()).await.unwrap();
     let (mut reader, mut writer) = stream.split();
     let trickle = async {
         loop {
@@ -148,16 +150,16 @@ async fn kept_trickling(mut stream: TcpStream, beginning: &str) -> (Duration, St
 
 #[tokio::test(start_paused = true)]
 async fn trickling_bytes_does_not_extend_the_timeout() {
-    let scene = Scene::start().await;
-    let first = scene.connect().await;
+    let fixture = Scene::start().await;
+    let first = fixture.connect().await;
     let (head, text) = kept_trickling(first, "GET / HTTP/1.1\r\nhost: x\r\nfill: ").await;
     assert!(
         head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
         "{head:?}: {text}"
     );
-    assert_eq!(scene.counters.late.get(), 1);
+    assert_eq!(fixture.counters.late.get(), 1);
 
-    let mut next = scene.connect().await;
+    let mut next = fixture.connect().await;
     next.write_all(GET).await.unwrap();
     answer(&mut next).await;
     let (head, text) = kept_trickling(next, "GET / HTTP/1.1\r\nfill: ").await;
@@ -165,42 +167,42 @@ async fn trickling_bytes_does_not_extend_the_timeout() {
         head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
         "{head:?}: {text}"
     );
-    assert_eq!(scene.counters.late.get(), 2);
+    assert_eq!(fixture.counters.late.get(), 2);
 
     let form = "POST /form HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
-    let (body, text) = kept_trickling(scene.connect().await, form).await;
+    let (body, text) = kept_trickling(fixture.connect().await, form).await;
     assert!(body >= BODY_TIMEOUT, "{body:?}: {text}");
     assert!(body <= BODY_TIMEOUT + HEADER_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 400"), "{text}");
-    assert_eq!(scene.counters.late_bodies.get(), 1);
+    assert_eq!(fixture.counters.late_bodies.get(), 1);
 
     let unread = "POST /live HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
-    let (body, text) = kept_trickling(scene.connect().await, unread).await;
+    let (body, text) = kept_trickling(fixture.connect().await, unread).await;
     assert!(body <= BODY_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 405"), "{text}");
-    let open = || scene.counters.connections.get() > 0;
+    let open = || fixture.counters.connections.get() > 0;
     while open() {
         tokio::task::yield_now().await;
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn requests_may_be_up_to_the_header_timeout_apart() {
-    let scene = Scene::start().await;
-    let mut stream = scene.connect().await;
+    let fixture = Scene::start().await;
+    let mut stream = fixture.connect().await;
     for _ in 0..20 {
         stream.write_all(GET).await.unwrap();
         answer(&mut stream).await;
         sleep(HEADER_TIMEOUT * 9 / 10).await;
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_unread_response_times_out() {
-    let scene = Scene::start().await;
-    let mut stream = scene.connect().await;
+    let fixture = Scene::start().await;
+    let mut stream = fixture.connect().await;
     let large = b"GET /large HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(large).await.unwrap();
     sleep(IDLE_MAX * 2).await;
@@ -208,68 +210,68 @@ async fn an_unread_response_times_out() {
     let _ = stream.read_to_end(&mut rest).await;
     assert!(!rest.is_empty() && rest.len() < LARGE, "{}", rest.len());
 
-    let mut stream = scene.connect().await;
-    let asks = async { while stream.write_all(&GET.repeat(1000)).await.is_ok() {} };
-    let asked = timeout(IDLE_MAX * 2, asks).await;
-    assert!(asked.is_ok(), "answers to requests of which no end is");
-    scene.stop().await;
+    let mut stream = fixture.connect().await;
+    let requests = async { while stream.write_all(&GET.repeat(1000)).await.is_ok() {} };
+    let finished = timeout(IDLE_MAX * 2, requests).await;
+    assert!(finished.is_ok(), "answers to requests of which no end is");
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_event_stream_does_not_time_out() {
-    let scene = Scene::start().await;
+    let fixture = Scene::start().await;
     let live = b"GET /live HTTP/1.1\r\nhost: x\r\n\r\n";
-    let mut stream = scene.connect().await;
+    let mut stream = fixture.connect().await;
     stream.write_all(live).await.unwrap();
     let mut text = String::new();
     let read = stream.read_to_string(&mut text);
     let hour = Duration::from_secs(3600);
     assert!(timeout(hour, read).await.is_err(), "{text}");
     drop(stream);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_with_only_keepalives_is_closed() {
-    let scene = Scene::start().await;
-    let none = kept(scene.connect().await, &[TWO]).await;
+    let fixture = Scene::start().await;
+    let none = kept(fixture.connect().await, &[TWO]).await;
     assert!(
         none >= HEADER_TIMEOUT && none < HEADER_TIMEOUT * 2,
         "{none:?}"
     );
-    let one = kept(scene.connect().await, &[TWO, TWO_GET]).await;
+    let one = kept(fixture.connect().await, &[TWO, TWO_GET]).await;
     assert!(
         one >= INACTIVITY_TIMEOUT && one < INACTIVITY_TIMEOUT + HEADER_TIMEOUT,
         "{one:?}"
     );
-    let shut = kept(scene.connect().await, &[TWO_SHUT, TWO_GET]).await;
+    let zero_window = kept(fixture.connect().await, &[TWO_SHUT, TWO_GET]).await;
     assert!(
-        shut >= INACTIVITY_TIMEOUT && shut <= INACTIVITY_TIMEOUT * 3,
-        "{shut:?}"
+        zero_window >= INACTIVITY_TIMEOUT && zero_window <= INACTIVITY_TIMEOUT * 3,
+        "{zero_window:?}"
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn header_size_limits_match_the_documentation() {
-    let scene = Scene::start().await;
+    let fixture = Scene::start().await;
     let head = |long: usize| {
         let mut head = b"GET / HTTP/1.1\r\nhost: x\r\nfill: ".to_vec();
         head.resize(long, b'x');
         head
     };
-    let mut stream = scene.connect().await;
+    let mut stream = fixture.connect().await;
     let mut long = head(BUFFER_MAX - 8);
     long.extend_from_slice(b"\r\n\r\n");
     stream.write_all(&long).await.unwrap();
     assert!(answer(&mut stream).await.starts_with("HTTP/1.1 200"));
 
-    let mut stream = scene.connect().await;
+    let mut stream = fixture.connect().await;
     stream.write_all(&head(BUFFER_MAX)).await.unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).await.unwrap();
     assert!(text.starts_with("HTTP/1.1 431"), "{text}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[test]
@@ -280,9 +282,9 @@ fn the_base_path_is_stripped_and_the_query_is_kept() {
         cut("/status/agents?a=b%20c"),
         Some("/agents?a=b%20c".to_owned())
     );
-    // As HTTP/2 has it.
-    let whole = cut("https://example.org/status/ping/secret");
-    assert_eq!(whole, Some("https://example.org/ping/secret".to_owned()));
+    // HTTP/2 uses absolute URIs.
+    let absolute = cut("https://example.org/status/ping/secret");
+    assert_eq!(absolute, Some("https://example.org/ping/secret".to_owned()));
     assert_eq!(cut("/agents?a=b"), None);
 }
 

@@ -15,7 +15,7 @@ use crate::http::testkit::{CONNECTION_LIMIT, Fixture, TEST_TIMEOUT, TestResponse
 
 const HOST: &str = "status.example.com";
 
-async fn page(scene: &Fixture, monitors: &[String], title: &str) -> StatusPage {
+async fn page(fixture: &Fixture, monitors: &[String], title: &str) -> StatusPage {
     let draft = StatusPageDraft {
         slug: "acme".to_owned(),
         title: title.to_owned(),
@@ -24,20 +24,22 @@ async fn page(scene: &Fixture, monitors: &[String], title: &str) -> StatusPage {
         logo: "data:image/svg+xml;base64,PHN2Zy8+".to_owned(),
         ..StatusPageDraft::default()
     };
-    let by = Actor::coordinator();
-    let saved = scene.engine.save_status_page(by, draft, None).await;
+    let actor = Actor::coordinator();
+    let saved = fixture.engine.save_status_page(actor, draft, None).await;
     saved.expect("a good draft")
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn internal_details_are_hidden_and_markup_is_escaped() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("db-primary-7").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("db-primary-7").await;
     let entry = "<b>Core</b>".replace('/', "|") + "/db-primary-7=Data <i>store";
-    page(&scene, &[entry], "<script>alert(1)</script>").await;
-    let by = Actor::coordinator();
+    page(&fixture, &[entry], "<script>alert(1)</script>").await;
+    let actor = Actor::coordinator();
     let text = "<img src=x onerror=alert(1)> see https://example.com/?a=1&b=\"2".to_owned();
-    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    let posted = fixture
+        .engine
+        .post(actor, "acme", PostStatus::Identified, text);
     posted.await.unwrap();
     for path in [
         "",
@@ -45,35 +47,35 @@ async fn internal_details_are_hidden_and_markup_is_escaped() {
         "/feed.atom",
         "/badge/Data%20%3Ci%3Estore.svg",
     ] {
-        let answer = scene.get("x", &format!("/status/acme{path}")).await;
-        assert_eq!(answer.status, 200, "{path}: {}", answer.body);
+        let response = fixture.get("x", &format!("/status/acme{path}")).await;
+        assert_eq!(response.status, 200, "{path}: {}", response.body);
         if path != "/feed.atom" {
-            assert!(answer.body.contains("store"), "{path}");
+            assert!(response.body.contains("store"), "{path}");
         }
-        assert!(!answer.body.contains("db-primary"), "{path}");
+        assert!(!response.body.contains("db-primary"), "{path}");
         if path != "/summary.json" {
             for markup in ["<i>", "<b>", "<img src=x", "<script>alert"] {
-                assert!(!answer.body.contains(markup), "{path}: {markup}");
+                assert!(!response.body.contains(markup), "{path}: {markup}");
             }
         }
-        assert_eq!(answer.header("set-cookie"), None);
-        assert!(answer.header("cache-control").unwrap().contains("public"));
+        assert_eq!(response.header("set-cookie"), None);
+        assert!(response.header("cache-control").unwrap().contains("public"));
     }
-    let answer = scene.get("x", "/status/acme").await;
-    assert!(answer.body.contains("We have identified a problem"));
+    let response = fixture.get("x", "/status/acme").await;
+    assert!(response.body.contains("We have identified a problem"));
     assert!(
-        answer
+        response
             .body
             .contains("href=\"https://example.com/?a=1&#38;b=\"")
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_custom_domain_serves_only_its_page() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     for path in [
         "/",
         "/summary.json",
@@ -82,11 +84,11 @@ async fn a_custom_domain_serves_only_its_page() {
         "/logo",
     ] {
         for host in ["Status.Example.com:8440", "status.example.com."] {
-            let answer = scene.get(host, path).await;
-            assert_eq!(answer.status, 200, "{host}{path}");
+            let response = fixture.get(host, path).await;
+            assert_eq!(response.status, 200, "{host}{path}");
         }
     }
-    let ping = format!("/ping/{}", made.token);
+    let ping = format!("/ping/{}", heartbeat.token);
     for path in [
         "/metrics",
         "/health/ready",
@@ -99,86 +101,86 @@ async fn a_custom_domain_serves_only_its_page() {
         ping.as_str(),
         "//metrics",
     ] {
-        let answer = scene.get(HOST, path).await;
-        assert_eq!(answer.status, 404, "{path}");
-        assert!(answer.body.contains("Page not found"), "{path}");
+        let response = fixture.get(HOST, path).await;
+        assert_eq!(response.status, 404, "{path}");
+        assert!(response.body.contains("Page not found"), "{path}");
     }
-    assert_eq!(scene.get(HOST, "/health/live").await.status, 200);
-    assert!(scene.pings(made.id).await.is_empty());
-    assert_eq!(scene.get("x", &ping).await.status, 200, "by another name");
-    scene.stop().await;
+    assert_eq!(fixture.get(HOST, "/health/live").await.status, 200);
+    assert!(fixture.pings(heartbeat.id).await.is_empty());
+    assert_eq!(fixture.get("x", &ping).await.status, 200, "by another name");
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_paths_are_not_found() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     for path in [
         "/status/other",
         "/status/acme/badge/other.svg",
         "/status/acme/nothing",
         "/status/acme/badge/%ff.svg",
     ] {
-        let answer = scene.get("x", path).await;
-        assert_eq!(answer.status, 404, "{path}");
-        assert!(answer.body.contains("Page not found"), "{path}");
+        let response = fixture.get("x", path).await;
+        assert_eq!(response.status, 404, "{path}");
+        assert!(response.body.contains("Page not found"), "{path}");
     }
-    let answer = scene.get("x", "/status/acme/").await;
+    let response = fixture.get("x", "/status/acme/").await;
     assert_eq!(
-        (answer.status, answer.header("location")),
+        (response.status, response.header("location")),
         (308, Some("../acme"))
     );
-    assert_eq!(scene.request("POST", "/status/acme").await.status, 405);
-    scene.stop().await;
+    assert_eq!(fixture.request("POST", "/status/acme").await.status, 405);
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_survives_the_deletion_of_its_entries() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
-    let shown = scene.get("x", "/status/acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
+    let shown = fixture.get("x", "/status/acme").await;
     assert!(shown.body.contains("import"));
-    let by = Actor::coordinator();
-    let removed = scene.engine.remove_heartbeat(by, "import", None).await;
+    let actor = Actor::coordinator();
+    let removed = fixture.engine.remove_heartbeat(actor, "import", None).await;
     removed.unwrap();
-    let shown = scene.get("x", "/status/acme").await;
+    let shown = fixture.get("x", "/status/acme").await;
     assert_eq!(shown.status, 200);
     assert!(shown.body.contains("No systems are listed"));
     assert!(!shown.body.contains("import"));
-    let summary = scene.get("x", "/status/acme/summary.json").await;
+    let summary = fixture.get("x", "/status/acme/summary.json").await;
     let nothing = r#"{"title":"Acme","status":"unknown","entries":[],"posts":[],"maintenance":[]}"#;
     assert_eq!(summary.body, nothing);
-    let badge = scene.get("x", "/status/acme/badge/import.svg").await;
+    let badge = fixture.get("x", "/status/acme/badge/import.svg").await;
     assert_eq!(badge.status, 404);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fifty_entries_take_less_than_a_hundred_kilobytes() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let mut monitors = Vec::new();
     for number in 0..50 {
         let name = format!("A service with a usual name {number}");
-        scene.heartbeat(&name).await;
+        fixture.heartbeat(&name).await;
         monitors.push(format!("Group {}/{name}", number / 10));
     }
-    page(&scene, &monitors, "Acme").await;
-    let answer = scene.get("x", "/status/acme").await;
-    let bytes = answer.body.len();
+    page(&fixture, &monitors, "Acme").await;
+    let response = fixture.get("x", "/status/acme").await;
+    let bytes = response.body.len();
     println!("{bytes} bytes");
     assert!(bytes < 100_000, "{bytes}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn visitor_connections_are_closed_while_slots_are_scarce() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     let ask = async |host: &str, path: &str| {
-        let stream = TcpStream::connect(scene.address).await.unwrap();
+        let stream = TcpStream::connect(fixture.address).await.unwrap();
         let mut stream = BufReader::new(stream);
         let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
@@ -192,7 +194,7 @@ async fn visitor_connections_are_closed_while_slots_are_scarce() {
     assert!(!is_closed, "there are enough");
     let mut others = Vec::new();
     for _ in 0..=CONNECTION_LIMIT / 2 {
-        others.push(TcpStream::connect(scene.address).await.unwrap());
+        others.push(TcpStream::connect(fixture.address).await.unwrap());
     }
     let few_are_left = async {
         while !ask("x", "/status/acme/logo").await.0 {
@@ -204,147 +206,156 @@ async fn visitor_connections_are_closed_while_slots_are_scarce() {
         .unwrap();
     assert!(ask(HOST, "/logo").await.0);
     drop((first, others));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_stream_reports_posts_but_not_unrelated_changes() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    let other = scene.heartbeat("another").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
-    let body = scene.get("x", "/status/acme").await.body;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    let other = fixture.heartbeat("another").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
+    let body = fixture.get("x", "/status/acme").await.body;
     let mark = body.split("data-mark=\"").nth(1).unwrap();
     let mark = mark.split('"').next().unwrap();
 
-    let stream = TcpStream::connect(scene.address).await.unwrap();
+    let stream = TcpStream::connect(fixture.address).await.unwrap();
     let mut stream = BufReader::new(stream);
     let request = format!("GET /status/acme/live?since={mark} HTTP/1.1\r\nhost: x\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
-    // A change of what is not on the page comes first.
+    // First change something that is not on the page.
     let ping = format!("/ping/{}", other.token);
-    assert_eq!(scene.get("x", &ping).await.status, 200);
-    let by = Actor::coordinator();
+    assert_eq!(fixture.get("x", &ping).await.status, 200);
+    let actor = Actor::coordinator();
     let text = "Slow since noon".to_owned();
-    let posted = scene
+    let posted = fixture
         .engine
-        .post(by, "acme", PostStatus::Investigating, text);
+        .post(actor, "acme", PostStatus::Investigating, text);
     posted.await.unwrap();
-    let mut told = Vec::new();
+    let mut marks = Vec::new();
     let listening = async {
         loop {
             let mut line = String::new();
             assert!(stream.read_line(&mut line).await.unwrap() > 0);
             if let Some(mark) = line.strip_prefix("data: ") {
-                told.push(mark.trim().to_owned());
+                marks.push(mark.trim().to_owned());
                 return;
             }
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, listening).await.unwrap();
-    let now = scene.get("x", "/status/acme").await.body;
+    let now = fixture.get("x", "/status/acme").await.body;
     assert!(now.contains("Slow since noon"));
     assert!(
-        now.contains(&format!("data-mark=\"{}\"", told[0])),
-        "{told:?}"
+        now.contains(&format!("data-mark=\"{}\"", marks[0])),
+        "{marks:?}"
     );
     assert!(!now.contains(mark));
     drop(stream);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_headline_of_a_notice_names_no_entry() {
-    let scene = Fixture::start().await;
-    let pinged = scene.heartbeat("import").await;
-    scene.heartbeat("backup").await;
-    page(&scene, &["import".to_owned(), "backup".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    let pinged = fixture.heartbeat("import").await;
+    fixture.heartbeat("backup").await;
+    page(
+        &fixture,
+        &["import".to_owned(), "backup".to_owned()],
+        "Acme",
+    )
+    .await;
     let ping = format!("/ping/{}", pinged.token);
-    assert_eq!(scene.get("x", &ping).await.status, 200);
+    assert_eq!(fixture.get("x", &ping).await.status, 200);
     let named = r#"<p class="which" dir="auto">backup</p>"#;
     let is_named = async {
-        while !scene.get("x", "/status/acme").await.body.contains(named) {
+        while !fixture.get("x", "/status/acme").await.body.contains(named) {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, is_named).await.unwrap();
 
-    let (by, text) = (Actor::coordinator(), "Mail is slow".to_owned());
-    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    let (actor, text) = (Actor::coordinator(), "Mail is slow".to_owned());
+    let posted = fixture
+        .engine
+        .post(actor, "acme", PostStatus::Identified, text);
     posted.await.unwrap();
 
-    let body = scene.get("x", "/status/acme").await.body;
+    let body = fixture.get("x", "/status/acme").await.body;
     assert!(body.contains("We have identified a problem"), "{body}");
     assert!(!body.contains(named), "{body}");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_badge_period_is_rejected_with_a_reason() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     for (span, status) in [("1d", 200), ("90d", 200), ("30", 400), ("100d", 400)] {
         let path = format!("/status/acme/badge/import.svg?uptime={span}");
-        let answer = scene.get("x", &path).await;
-        assert_eq!(answer.status, status, "{span}");
-        assert_eq!(answer.body.contains("1d to 90d"), status == 400, "{span}");
+        let response = fixture.get("x", &path).await;
+        assert_eq!(response.status, status, "{span}");
+        assert_eq!(response.body.contains("1d to 90d"), status == 400, "{span}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
-/// Without connections: the server of the scene has fewer places than there are streams.
+/// Calls the handler directly, because the fixture's connection limit is below the stream limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_stream_beyond_256_is_rejected_until_one_ends() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     let url = "http://127.0.0.1:8440";
     let hosts = Arc::new(Hosts::new(&url.parse().unwrap(), None));
-    let pages = PublicPages::new(scene.engine.clone(), url, hosts, CancellationToken::new());
-    let one = scene.engine.status_page("acme").unwrap();
+    let pages = PublicPages::new(fixture.engine.clone(), url, hosts, CancellationToken::new());
+    let one = fixture.engine.status_page("acme").unwrap();
     let open = || live::stream(&pages, &one, &Uri::from_static("/status/acme/live"));
 
     let mut streams: Vec<_> = (0..256).map(|_| open()).collect();
     assert!(streams.iter().all(|one| one.status() == StatusCode::OK));
-    let refused = open();
-    assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
-    assert_eq!(refused.headers()["retry-after"], "30");
+    let rejected = open();
+    assert_eq!(rejected.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(rejected.headers()["retry-after"], "30");
 
     drop(streams.pop());
     assert_eq!(open().status(), StatusCode::OK);
     drop((streams, pages));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn feeds_and_badges_contain_only_valid_xml_characters() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import=Job\u{ffff}".to_owned()], "Acme\u{ffff}").await;
-    let (by, text) = (Actor::coordinator(), "Down\u{fffe}".to_owned());
-    let posted = scene.engine.post(by, "acme", PostStatus::Identified, text);
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import=Job\u{ffff}".to_owned()], "Acme\u{ffff}").await;
+    let (actor, text) = (Actor::coordinator(), "Down\u{fffe}".to_owned());
+    let posted = fixture
+        .engine
+        .post(actor, "acme", PostStatus::Identified, text);
     posted.await.unwrap();
     for (path, expected) in [
         ("feed.atom", "Acme\u{fffd}"),
         ("feed.atom", "Down\u{fffd}"),
         ("badge/Job%EF%BF%BF.svg", "Job\u{fffd}"),
     ] {
-        let body = scene.get("x", &format!("/status/acme/{path}")).await.body;
+        let body = fixture.get("x", &format!("/status/acme/{path}")).await.body;
         assert!(body.contains(expected), "{body}");
         assert!(!body.contains(['\u{fffe}', '\u{ffff}']), "{body}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn badges_distinguish_equal_names_by_group() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     for name in ["a", "b", "c", "d"] {
-        scene.heartbeat(name).await;
+        fixture.heartbeat(name).await;
     }
     let entries = ["North/a=Web", "South/b=Web", "c=Web", "North/d=I/O, x=1?"];
-    page(&scene, &entries.map(str::to_owned), "Acme").await;
+    page(&fixture, &entries.map(str::to_owned), "Acme").await;
     for (path, label) in [
         ("Web.svg", "North / Web"),
         ("Web.svg?group=South&uptime=7d", "South / Web"),
@@ -352,7 +363,7 @@ async fn badges_distinguish_equal_names_by_group() {
         ("I%2FO,%20x=1%3F.svg", "I/O, x=1?"),
         ("I/O,%20x=1%3F.svg?group=North", "I/O, x=1?"),
     ] {
-        let body = scene
+        let body = fixture
             .get("x", &format!("/status/acme/badge/{path}"))
             .await
             .body;
@@ -361,25 +372,25 @@ async fn badges_distinguish_equal_names_by_group() {
             "{path}: {body}"
         );
     }
-    let missing = scene
+    let missing = fixture
         .get("x", "/status/acme/badge/Web.svg?group=West")
         .await;
     assert_eq!(missing.status, 404);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
-async fn request(scene: &Fixture, method: &str, path: &str, header: &str) -> TestResponse {
+async fn request(fixture: &Fixture, method: &str, path: &str, header: &str) -> TestResponse {
     let request = format!(
         "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{header}\r\nconnection: close\r\n\r\n"
     );
-    scene.send(request.as_bytes()).await
+    fixture.send(request.as_bytes()).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
-    let scene = Fixture::start().await;
-    let job = scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    let job = fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     let ping = format!("/ping/{}", job.token);
     for header in [
         "X-Forwarded-Host: status.example.com",
@@ -391,34 +402,34 @@ async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
         "Forwarded: for=\"unclosed, host=status.example.com",
         "X-Forwarded-Host: localhost\r\nForwarded: host=status.example.com",
     ] {
-        let root = request(&scene, "GET", "/", header).await;
+        let root = request(&fixture, "GET", "/", header).await;
         assert_eq!(root.status, 200, "{header}");
         assert!(root.body.contains("Acme"), "{header}");
         for path in [ping.as_str(), "/status/acme"] {
-            let answer = request(&scene, "GET", path, header).await;
-            assert_eq!(answer.status, 404, "{header}: {path}");
-            assert_eq!(answer.header("vary"), Some("x-forwarded-host, forwarded"));
+            let response = request(&fixture, "GET", path, header).await;
+            assert_eq!(response.status, 404, "{header}: {path}");
+            assert_eq!(response.header("vary"), Some("x-forwarded-host, forwarded"));
         }
     }
-    assert!(scene.pings(job.id).await.is_empty());
+    assert!(fixture.pings(job.id).await.is_empty());
     for header in [
         "X-Forwarded-Host: other.example.com",
         "Forwarded: by=status.example.com",
     ] {
-        assert_eq!(request(&scene, "GET", &ping, header).await.status, 200);
+        assert_eq!(request(&fixture, "GET", &ping, header).await.status, 200);
     }
     let escape = format!(
         "GET {ping} HTTP/1.1\r\nhost: {HOST}\r\nx-forwarded-host: localhost\r\nconnection: close\r\n\r\n"
     );
-    assert_eq!(scene.send(escape.as_bytes()).await.status, 404);
-    scene.stop().await;
+    assert_eq!(fixture.send(escape.as_bytes()).await.status, 404);
+    fixture.stop().await;
 }
 
 /// Waits until the feed has `count` entries, and returns the ID, title and content of each.
-async fn feed_entries(scene: &Fixture, slug: &str, count: usize) -> Vec<[String; 3]> {
+async fn feed_entries(fixture: &Fixture, slug: &str, count: usize) -> Vec<[String; 3]> {
     let poll = async {
         loop {
-            let feed = scene
+            let feed = fixture
                 .get("x", &format!("/status/{slug}/feed.atom"))
                 .await
                 .body;
@@ -440,18 +451,18 @@ async fn feed_entries(scene: &Fixture, slug: &str, count: usize) -> Vec<[String;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_ids() {
-    let scene = Fixture::start().await;
-    let job = scene.heartbeat("import").await;
+    let fixture = Fixture::start().await;
+    let job = fixture.heartbeat("import").await;
     let entries = ["import=Sync {span}", "Again/import"].map(str::to_owned);
-    let saved = page(&scene, &entries, "Acme").await;
+    let saved = page(&fixture, &entries, "Acme").await;
 
-    scene.get("x", &format!("/ping/{}/fail", job.token)).await;
-    let during = feed_entries(&scene, "acme", 1).await;
+    fixture.get("x", &format!("/ping/{}/fail", job.token)).await;
+    let during = feed_entries(&fixture, "acme", 1).await;
     assert_eq!(during[0][1], "Sync {span} is down");
     assert!(during[0][2].starts_with("An outage of Sync {span} began at 2"));
 
-    scene.get("x", &format!("/ping/{}", job.token)).await;
-    let after = feed_entries(&scene, "acme", 2).await;
+    fixture.get("x", &format!("/ping/{}", job.token)).await;
+    let after = feed_entries(&fixture, "acme", 2).await;
     assert_eq!(after[1], during[0]);
     assert_ne!(after[0][0], after[1][0]);
     assert!(after[0][2].starts_with("The outage of Sync {span} lasted "));
@@ -464,12 +475,12 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
             language: language.as_str().to_owned(),
             ..StatusPageDraft::default()
         };
-        let over = Some((saved.id, None));
-        let renamed = scene
+        let existing = Some((saved.id, None));
+        let renamed = fixture
             .engine
-            .save_status_page(Actor::coordinator(), draft, over);
+            .save_status_page(Actor::coordinator(), draft, existing);
         renamed.await.unwrap();
-        let entries = feed_entries(&scene, "renamed", 2).await;
+        let entries = feed_entries(&fixture, "renamed", 2).await;
         assert_ne!(entries[0][1], entries[1][1]);
         for ([id, title, text], former) in entries.iter().zip(&after) {
             assert_eq!(*id, former[0]);
@@ -477,14 +488,14 @@ async fn the_start_and_end_of_an_outage_are_separate_feed_entries_with_stable_id
             assert!(text.ends_with(['.', '。']) && !text.contains('{'), "{text}");
         }
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_origins_can_read_responses_and_errors() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    page(&scene, &["import".to_owned()], "Acme").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
     for (method, path, status) in [
         ("GET", "/status/acme/feed.atom", 200),
         ("GET", "/status/gone/summary.json", 404),
@@ -494,17 +505,17 @@ async fn other_origins_can_read_responses_and_errors() {
         ("DELETE", "/status/acme/summary.json", 405),
         ("OPTIONS", "/status/acme/summary.json", 204),
     ] {
-        let answer = request(&scene, method, path, "origin: https://shop.example").await;
-        let origin = answer.header("access-control-allow-origin");
+        let response = request(&fixture, method, path, "origin: https://shop.example").await;
+        let origin = response.header("access-control-allow-origin");
         assert_eq!(
-            (answer.status, origin),
+            (response.status, origin),
             (status, Some("*")),
             "{method} {path}"
         );
-        let allows_headers = answer.header("access-control-allow-headers") == Some("*");
+        let allows_headers = response.header("access-control-allow-headers") == Some("*");
         assert_eq!(allows_headers, method == "OPTIONS");
     }
-    let missing = scene.get(HOST, "/badge/gone.svg").await;
+    let missing = fixture.get(HOST, "/badge/gone.svg").await;
     assert_eq!(missing.header("access-control-allow-origin"), Some("*"));
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -57,26 +57,26 @@ fn draft(slug: &str, password: Option<&str>) -> StatusPageDraft {
     }
 }
 
-async fn save(scene: &Fixture, draft: StatusPageDraft) -> StatusPage {
-    let stored = scene.engine.status_page(&draft.slug).ok();
-    let over = stored.map(|stored| (stored.page.id, None));
-    let saved = scene
+async fn save(fixture: &Fixture, draft: StatusPageDraft) -> StatusPage {
+    let stored = fixture.engine.status_page(&draft.slug).ok();
+    let existing = stored.map(|stored| (stored.page.id, None));
+    let saved = fixture
         .engine
-        .save_status_page(Actor::coordinator(), draft, over);
+        .save_status_page(Actor::coordinator(), draft, existing);
     saved.await.unwrap()
 }
 
 /// A server with the private page `acme`.
 async fn start() -> Fixture {
-    let scene = Fixture::start().await;
-    scene.heartbeat("import").await;
-    save(&scene, draft("acme", Some(PASSWORD))).await;
-    scene
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    save(&fixture, draft("acme", Some(PASSWORD))).await;
+    fixture
 }
 
 /// `target` is a method and a path. Each line of `headers` ends with CRLF.
 async fn send(
-    scene: &Fixture,
+    fixture: &Fixture,
     host: &str,
     target: &str,
     headers: &str,
@@ -86,15 +86,15 @@ async fn send(
         "{target} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\ncontent-length: {}\r\n{headers}\r\n{body}",
         body.len()
     );
-    scene.send(request.as_bytes()).await
+    fixture.send(request.as_bytes()).await
 }
 
-async fn get(scene: &Fixture, path: &str, headers: &str) -> TestResponse {
-    send(scene, "x", &format!("GET /status/{path}"), headers, "").await
+async fn get(fixture: &Fixture, path: &str, headers: &str) -> TestResponse {
+    send(fixture, "x", &format!("GET /status/{path}"), headers, "").await
 }
 
-async fn submit(scene: &Fixture, slug: &str, form: &str) -> TestResponse {
-    send(scene, "x", &format!("POST /status/{slug}"), "", form).await
+async fn submit(fixture: &Fixture, slug: &str, form: &str) -> TestResponse {
+    send(fixture, "x", &format!("POST /status/{slug}"), "", form).await
 }
 
 fn basic(user: &str, password: &str) -> String {
@@ -113,8 +113,8 @@ fn cookie(signed_in: &TestResponse) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_requires_the_password_and_reveals_nothing() {
-    let scene = start().await;
-    let id = scene.engine.status_page("acme").unwrap().page.id;
+    let fixture = start().await;
+    let id = fixture.engine.status_page("acme").unwrap().page.id;
     let by_id = format!("/status/{id}");
     let forwarded = format!("x-forwarded-host: {DOMAIN}\r\n");
     let routes = [
@@ -127,31 +127,33 @@ async fn every_route_requires_the_password_and_reveals_nothing() {
         for path in PATHS.into_iter().chain(["/live", "/subscribe"]) {
             for method in ["GET", "HEAD", "POST", "OPTIONS"] {
                 let target = format!("{method} {page}{path}").replace("//", "/");
-                let answer = send(&scene, host, &target, headers, "").await;
-                assert_eq!(answer.status, 401, "{host} {target}");
-                assert_eq!(answer.header("cache-control"), Some("private"));
+                let response = send(&fixture, host, &target, headers, "").await;
+                assert_eq!(response.status, 401, "{host} {target}");
+                assert_eq!(response.header("cache-control"), Some("private"));
                 for absent in ["etag", "access-control-allow-origin", "set-cookie"] {
-                    assert_eq!(answer.header(absent), None, "{target}");
+                    assert_eq!(response.header(absent), None, "{target}");
                 }
                 for private in ["Secret Project", "import", "<img"] {
-                    assert!(!answer.body.contains(private), "{target}: {private}");
+                    assert!(!response.body.contains(private), "{target}: {private}");
                 }
             }
         }
     }
-    let signed_in = get(&scene, "acme/summary.json", &basic("", PASSWORD)).await;
+    let signed_in = get(&fixture, "acme/summary.json", &basic("", PASSWORD)).await;
     let conditional = format!("if-none-match: {}\r\n", signed_in.header("etag").unwrap());
     assert_eq!(
-        get(&scene, "acme/summary.json", &conditional).await.status,
+        get(&fixture, "acme/summary.json", &conditional)
+            .await
+            .status,
         401
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_or_basic_credentials_open_every_route() {
-    let scene = start().await;
-    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let fixture = start().await;
+    let session = cookie(&submit(&fixture, "acme", FORM).await);
     let latin1 = STANDARD.encode(b"reader:s\xe9:same +&");
     for headers in [
         session.clone(),
@@ -161,19 +163,19 @@ async fn a_session_or_basic_credentials_open_every_route() {
         format!("authorization: basic {latin1}\r\n"),
     ] {
         for path in PATHS {
-            let answer = get(&scene, &format!("acme{path}"), &headers).await;
+            let response = get(&fixture, &format!("acme{path}"), &headers).await;
             let expected = if path == "/missing" { 404 } else { 200 };
-            assert_eq!(answer.status, expected, "{path} {headers}");
-            assert_eq!(answer.header("cache-control"), Some("private"));
-            assert_eq!(answer.header("access-control-allow-origin"), None);
+            assert_eq!(response.status, expected, "{path} {headers}");
+            assert_eq!(response.header("cache-control"), Some("private"));
+            assert_eq!(response.header("access-control-allow-origin"), None);
         }
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_feed_readers_and_scripts_are_challenged() {
-    let scene = start().await;
+    let fixture = start().await;
     let browser = "user-agent: Mozilla/5.0\r\n";
     for (path, headers, expected) in [
         ("acme", "", false),
@@ -183,26 +185,26 @@ async fn only_feed_readers_and_scripts_are_challenged() {
         ("acme/feed.atom", browser, true),
         ("acme/summary.json", "authorization: Basic !!!\r\n", true),
     ] {
-        let answer = get(&scene, path, headers).await;
-        let is_challenged = answer.header("www-authenticate").is_some();
-        assert_eq!((answer.status, is_challenged), (401, expected), "{path}");
+        let response = get(&fixture, path, headers).await;
+        let is_challenged = response.header("www-authenticate").is_some();
+        assert_eq!((response.status, is_challenged), (401, expected), "{path}");
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_form_is_translated_and_posts_to_its_page() {
-    let scene = start().await;
+    let fixture = start().await;
     for (path, action) in [("acme", "acme"), ("acme/a/b", "../../acme")] {
-        let form = get(&scene, path, "").await.body;
+        let form = get(&fixture, path, "").await.body;
         assert!(form.contains(&format!("action=\"{action}\"")), "{form}");
     }
     let german = StatusPageDraft {
         language: "de".to_owned(),
         ..draft("acme", Some(PASSWORD))
     };
-    save(&scene, german).await;
-    let rejected = submit(&scene, "acme", "password=canary").await;
+    save(&fixture, german).await;
+    let rejected = submit(&fixture, "acme", "password=canary").await;
     assert_eq!(
         (rejected.status, rejected.header("set-cookie")),
         (401, None)
@@ -213,14 +215,14 @@ async fn the_form_is_translated_and_posts_to_its_page() {
             .contains(&Texts::of(Language::German).password_wrong)
     );
     assert!(!rejected.body.contains("canary"));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_is_scoped_to_its_page() {
-    let scene = start().await;
-    let other = save(&scene, draft("acme2", Some(PASSWORD))).await;
-    let acme = scene
+    let fixture = start().await;
+    let other = save(&fixture, draft("acme2", Some(PASSWORD))).await;
+    let acme = fixture
         .engine
         .status_page("acme")
         .unwrap()
@@ -238,89 +240,92 @@ async fn a_session_is_scoped_to_its_page() {
         ),
         (DOMAIN, "POST /", https, "/"),
     ] {
-        let answer = send(&scene, host, target, headers, FORM).await;
+        let response = send(&fixture, host, target, headers, FORM).await;
         assert_eq!(
-            (answer.status, answer.header("location")),
+            (response.status, response.header("location")),
             (303, Some(path))
         );
-        let attributes = answer.header("set-cookie").unwrap();
+        let attributes = response.header("set-cookie").unwrap();
         assert!(attributes.contains(&format!("; path={path}; httponly; samesite=lax;")));
         assert_eq!(attributes.ends_with("; secure"), headers == https);
     }
-    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let session = cookie(&submit(&fixture, "acme", FORM).await);
     let renamed = session.replace(&acme, &other.id.to_string());
     assert_ne!(renamed, session);
-    assert_eq!(get(&scene, "acme", &session).await.status, 200);
-    assert_eq!(get(&scene, "acme2", &session).await.status, 401);
-    assert_eq!(get(&scene, "acme2", &renamed).await.status, 401);
-    scene.stop().await;
+    assert_eq!(get(&fixture, "acme", &session).await.status, 200);
+    assert_eq!(get(&fixture, "acme2", &session).await.status, 401);
+    assert_eq!(get(&fixture, "acme2", &renamed).await.status, 401);
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_expires_after_30_days_even_if_it_is_used() {
-    let scene = start().await;
-    let signed_in = submit(&scene, "acme", FORM).await;
+    let fixture = start().await;
+    let signed_in = submit(&fixture, "acme", FORM).await;
     let attributes = signed_in.header("set-cookie").unwrap();
     assert!(attributes.ends_with("; max-age=2592000"), "{attributes}");
     for (days, expected) in [(29, 200), (1, 401)] {
-        scene.clock.skip(DAY * days);
-        let answer = get(&scene, "acme", &cookie(&signed_in)).await;
-        assert_eq!(answer.status, expected);
+        fixture.clock.skip(DAY * days);
+        let response = get(&fixture, "acme", &cookie(&signed_in)).await;
+        assert_eq!(response.status, expected);
     }
-    let renewed = cookie(&submit(&scene, "acme", FORM).await);
-    assert_eq!(get(&scene, "acme", &renewed).await.status, 200);
-    scene.stop().await;
+    let renewed = cookie(&submit(&fixture, "acme", FORM).await);
+    assert_eq!(get(&fixture, "acme", &renewed).await.status, 200);
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn guesses_are_throttled_without_locking_out_verified_visitors() {
-    let scene = start().await;
-    save(&scene, draft("other", Some(PASSWORD))).await;
-    let session = cookie(&submit(&scene, "acme", FORM).await);
+    let fixture = start().await;
+    save(&fixture, draft("other", Some(PASSWORD))).await;
+    let session = cookie(&submit(&fixture, "acme", FORM).await);
     let reader = basic("reader", PASSWORD);
-    assert_eq!(get(&scene, "acme/feed.atom", &reader).await.status, 200);
+    assert_eq!(get(&fixture, "acme/feed.atom", &reader).await.status, 200);
 
     for _ in 0..FAILURES_MAX / 2 {
-        assert_eq!(submit(&scene, "acme", "password=guess").await.status, 401);
+        assert_eq!(submit(&fixture, "acme", "password=guess").await.status, 401);
         assert_eq!(
-            get(&scene, "acme/feed.atom", &basic("reader", "guess"))
+            get(&fixture, "acme/feed.atom", &basic("reader", "guess"))
                 .await
                 .status,
             401
         );
     }
     for throttled in [
-        submit(&scene, "acme", FORM).await,
-        get(&scene, "acme/feed.atom", &basic("reader", "guess")).await,
+        submit(&fixture, "acme", FORM).await,
+        get(&fixture, "acme/feed.atom", &basic("reader", "guess")).await,
         // Another reader's verification must not confirm a guess.
-        get(&scene, "acme/feed.atom", &basic("guesser", PASSWORD)).await,
+        get(&fixture, "acme/feed.atom", &basic("guesser", PASSWORD)).await,
     ] {
         assert_eq!(throttled.status, 429);
         let seconds: u64 = throttled.header("retry-after").unwrap().parse().unwrap();
         assert!((1..=60).contains(&seconds), "{seconds}");
     }
-    assert_eq!(scene.engine.metrics().http.page_password_throttled.get(), 3);
-    assert_eq!(get(&scene, "acme", &session).await.status, 200);
-    assert_eq!(get(&scene, "acme/feed.atom", &reader).await.status, 200);
-    assert_eq!(submit(&scene, "other", FORM).await.status, 303);
-    scene.stop().await;
+    assert_eq!(
+        fixture.engine.metrics().http.page_password_throttled.get(),
+        3
+    );
+    assert_eq!(get(&fixture, "acme", &session).await.status, 200);
+    assert_eq!(get(&fixture, "acme/feed.atom", &reader).await.status, 200);
+    assert_eq!(submit(&fixture, "other", FORM).await.status, 303);
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_correct_attempts_are_not_throttled() {
-    let scene = start().await;
-    let attempts = (0..FAILURES_MAX + 4).map(|_| submit(&scene, "acme", FORM));
-    for answer in join_all(attempts).await {
-        assert_eq!(answer.status, 303);
+    let fixture = start().await;
+    let attempts = (0..FAILURES_MAX + 4).map(|_| submit(&fixture, "acme", FORM));
+    for response in join_all(attempts).await {
+        assert_eq!(response.status, 303);
     }
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_change_of_the_password_ends_sessions_and_verified_credentials() {
-    let scene = start().await;
+    let fixture = start().await;
     let visitors = [
-        cookie(&submit(&scene, "acme", FORM).await),
+        cookie(&submit(&fixture, "acme", FORM).await),
         basic("", PASSWORD),
     ];
     let retitled = StatusPageDraft {
@@ -328,35 +333,35 @@ async fn only_a_change_of_the_password_ends_sessions_and_verified_credentials() 
         ..draft("acme", Some(PASSWORD))
     };
     for (edit, expected) in [(retitled, 200), (draft("acme", Some("new")), 401)] {
-        save(&scene, edit).await;
+        save(&fixture, edit).await;
         for headers in &visitors {
-            assert_eq!(get(&scene, "acme", headers).await.status, expected);
+            assert_eq!(get(&fixture, "acme", headers).await.status, expected);
         }
     }
-    assert_eq!(get(&scene, "acme", &basic("", "new")).await.status, 200);
-    save(&scene, draft("acme", None)).await;
-    let public = get(&scene, "acme/summary.json", "").await;
+    assert_eq!(get(&fixture, "acme", &basic("", "new")).await.status, 200);
+    save(&fixture, draft("acme", None)).await;
+    let public = get(&fixture, "acme/summary.json", "").await;
     assert_eq!(public.header("access-control-allow-origin"), Some("*"));
     assert_eq!(public.header("cache-control"), Some("public, max-age=2"));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_stream_ends_when_the_password_is_changed_removed_or_set() {
-    let scene = start().await;
+    let fixture = start().await;
     for (before, after) in [(PASSWORD, Some("new")), ("new", None), ("", Some(PASSWORD))] {
         let request = format!(
             "GET /status/acme/live HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{}\r\n",
             basic("", before)
         );
-        let mut stream = BufReader::new(TcpStream::connect(scene.address).await.unwrap());
+        let mut stream = BufReader::new(TcpStream::connect(fixture.address).await.unwrap());
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut response = String::new();
         stream.read_line(&mut response).await.unwrap();
         assert!(response.contains(" 200 "), "{response}");
-        save(&scene, draft("acme", after)).await;
+        save(&fixture, draft("acme", after)).await;
         let ended = tokio::time::timeout(TEST_TIMEOUT, stream.read_to_string(&mut response));
         ended.await.expect("the stream ends").unwrap();
     }
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -328,9 +328,9 @@ mod tests {
 
     #[test]
     fn results_from_a_version_without_summaries_are_summarized() {
-        let folder = tempfile::tempdir().unwrap();
-        let tables: &dyn Tables = &FjallTables::open(folder.path()).unwrap();
-        // More monitors than a step takes.
+        let directory = tempfile::tempdir().unwrap();
+        let tables: &dyn Tables = &FjallTables::open(directory.path()).unwrap();
+        // More monitors than one step processes.
         let monitors = STEP_MONITORS as u64 * 2 + 7;
         let group: Vec<_> = (0..monitors)
             .flat_map(|monitor| [(monitor, 0), (monitor, 5)])
@@ -359,11 +359,11 @@ mod tests {
         }
         assert!(steps > 4, "{steps} steps, each of them small");
         for monitor in 0..monitors {
-            let made = hours(tables, monitor, Time::FAR_FUTURE);
-            assert_eq!(made.len(), 2, "{monitor}");
-            assert_eq!(made, hours(tables, monitor, DAY_START), "{monitor}");
+            let summarized = hours(tables, monitor, Time::FAR_FUTURE);
+            assert_eq!(summarized.len(), 2, "{monitor}");
+            assert_eq!(summarized, hours(tables, monitor, DAY_START), "{monitor}");
         }
-        // It is done once.
+        // A second initialization adds no work.
         initialize(tables).unwrap();
         assert!(!step(tables, now).unwrap());
     }

@@ -35,24 +35,24 @@ fn any_modified_byte_is_detected() {
 
 #[test]
 fn a_new_key_file_is_readable_only_by_its_owner() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = SecretKey::open(folder.path()).unwrap();
-    let path = folder.path().join(FILE);
+    let directory = tempfile::tempdir().unwrap();
+    let first = SecretKey::open(directory.path()).unwrap();
+    let path = directory.path().join(FILE);
     let mode = fs::metadata(&path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode, 0o600);
-    let again = SecretKey::open(folder.path()).unwrap();
+    let again = SecretKey::open(directory.path()).unwrap();
     assert_eq!(*again.unseal(&first.seal(b"x")).unwrap(), b"x");
-    let names: Vec<_> = fs::read_dir(folder.path()).unwrap().collect();
+    let names: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
     assert_eq!(names.len(), 1, "no draft stays behind");
 }
 
 #[test]
 fn an_exposed_key_is_rejected_with_the_remedy() {
-    let folder = tempfile::tempdir().unwrap();
-    SecretKey::open(folder.path()).unwrap();
-    let path = folder.path().join(FILE);
+    let directory = tempfile::tempdir().unwrap();
+    SecretKey::open(directory.path()).unwrap();
+    let path = directory.path().join(FILE);
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-    let error = SecretKey::open(folder.path()).unwrap_err().to_string();
+    let error = SecretKey::open(directory.path()).unwrap_err().to_string();
     assert!(
         error.contains("mode 644") && error.contains("chmod 600"),
         "{error}"
@@ -61,11 +61,15 @@ fn an_exposed_key_is_rejected_with_the_remedy() {
 
 #[test]
 fn group_access_is_accepted_only_for_a_group_of_the_process() {
-    let folder = tempfile::tempdir().unwrap();
-    SecretKey::open(folder.path()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    SecretKey::open(directory.path()).unwrap();
     for mode in [0o440, 0o640, 0o660] {
-        fs::set_permissions(folder.path().join(FILE), fs::Permissions::from_mode(mode)).unwrap();
-        SecretKey::open(folder.path()).unwrap();
+        fs::set_permissions(
+            directory.path().join(FILE),
+            fs::Permissions::from_mode(mode),
+        )
+        .unwrap();
+        SecretKey::open(directory.path()).unwrap();
         assert!(is_exposed(mode, false), "{mode:o}");
     }
     assert!(!is_exposed(0o400, false));
@@ -73,12 +77,12 @@ fn group_access_is_accepted_only_for_a_group_of_the_process() {
 
 #[test]
 fn an_invalid_key_file_is_rejected_and_not_overwritten() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join(FILE);
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(FILE);
     for text in ["", "hello", "vigilmon-secret-key-1 abc", &"x".repeat(1000)] {
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
-        let error = SecretKey::open(folder.path()).unwrap_err();
+        let error = SecretKey::open(directory.path()).unwrap_err();
         assert!(matches!(error, KeyError::Foreign { .. }), "{error}");
         assert_eq!(fs::read_to_string(&path).unwrap(), text);
     }

@@ -19,18 +19,18 @@ use crate::{Change, HistoryNo, HistoryRecord, PendingId, Plain, State};
 const NEW_LIFE: Epoch = Epoch::from_bytes([9; 16]);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A backup of a state with one of everything.
-async fn taken(bed: &Bed, at: &Path) -> State {
+/// Commits one record of each type, writes a backup to `path`, and returns the state.
+async fn taken(fixture: &Bed, path: &Path) -> State {
     let incident = samples::incident(1, 40_000);
     let durable = samples::durable(1, Some(incident.clone()));
-    let of_heartbeat = samples::heartbeat_durable(2, Some(incident.clone()));
+    let heartbeat_state = samples::heartbeat_durable(2, Some(incident.clone()));
     let puts = vec![
         Change::PutMonitor(Box::new(samples::monitor(1))),
         Change::PutIncident(Box::new(incident)),
         Change::PutDurable(samples::monitor_id(1), Box::new(durable)),
         Change::PutHeartbeat(Box::new(samples::heartbeat(1))),
         Change::PutHeartbeat(Box::new(samples::heartbeat(2))),
-        Change::PutHeartbeatDurable(samples::monitor_id(2), Box::new(of_heartbeat)),
+        Change::PutHeartbeatDurable(samples::monitor_id(2), Box::new(heartbeat_state)),
         Change::SetPinged(2),
         Change::SetAlive(samples::DAY_START),
         Change::PutPingKey(samples::ping_key()),
@@ -48,27 +48,34 @@ async fn taken(bed: &Bed, at: &Path) -> State {
         Change::SetRevision(12),
         Change::Record(HistoryRecord::Audit(samples::audit(1))),
     ];
-    bed.stores.state.commit(puts).await.unwrap();
-    bed.stores.state.commit(samples::accounts()).await.unwrap();
+    fixture.stores.state.commit(puts).await.unwrap();
+    fixture
+        .stores
+        .state
+        .commit(samples::accounts())
+        .await
+        .unwrap();
     let now = Time::from_secs(1000);
-    let bytes = backup::of(&bed.stores.state, "1.2.3", now).await.unwrap();
-    fs::write(at, bytes).unwrap();
-    bed.state().await
+    let bytes = backup::of(&fixture.stores.state, "1.2.3", now)
+        .await
+        .unwrap();
+    fs::write(path, bytes).unwrap();
+    fixture.state().await
 }
 
 #[tokio::test]
 async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
-    for bed in [Bed::memory().await, Bed::disk().await] {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("backup");
-        let was = taken(&bed, &file).await;
+    for fixture in [Bed::memory().await, Bed::disk().await] {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("backup");
+        let original = taken(&fixture, &file).await;
         let read = backup::read(&file, &Plain).unwrap();
         assert_eq!(
             (read.version.as_str(), read.made_at),
             ("1.2.3", Time::from_secs(1000))
         );
-        assert_eq!(read.state, was);
-        let into = folder.path().join("data");
+        assert_eq!(read.state, original);
+        let into = directory.path().join("data");
         let keys = [("secret.key", b"key".to_vec())];
         read.restore(&into, &keys, NEW_LIFE).unwrap();
         assert_eq!(fs::read(into.join("secret.key")).unwrap(), b"key");
@@ -79,15 +86,15 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
             epoch: NEW_LIFE,
             applied: HistoryNo(0),
             pinged: 0,
-            // What was heard shortly before the backup is not in it.
+            // Pings received shortly before the backup may be missing from it.
             alive: Some(samples::DAY_START - Duration::from_secs(120)),
-            ..was
+            ..original
         };
-        // The pings of before are not part of it, and new ones are numbered from 1.
-        let of_heartbeat = expected.heartbeat_durables.values_mut().next().unwrap();
-        assert!(of_heartbeat.seq > 0 && !of_heartbeat.bodies.is_empty());
-        of_heartbeat.seq = 0;
-        of_heartbeat.bodies.clear();
+        // Pings are not backed up, so their numbering restarts at 1.
+        let heartbeat_state = expected.heartbeat_durables.values_mut().next().unwrap();
+        assert!(heartbeat_state.seq > 0 && !heartbeat_state.bodies.is_empty());
+        heartbeat_state.seq = 0;
+        heartbeat_state.bodies.clear();
         assert_eq!(opened.state, expected);
         let audit = opened
             .stores
@@ -97,29 +104,26 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         assert!(audit.is_empty(), "the history is not part of it");
         opened.stores.close().await.unwrap();
         let again = backup::read(&file, &Plain).unwrap();
-        let refused = again.restore(&into, &[], NEW_LIFE).unwrap_err();
-        assert!(
-            matches!(refused, RestoreError::NotEmpty { .. }),
-            "{refused}"
-        );
+        let error = again.restore(&into, &[], NEW_LIFE).unwrap_err();
+        assert!(matches!(error, RestoreError::NotEmpty { .. }), "{error}");
     }
 }
 
 #[tokio::test]
 async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
-    let bed = Bed::memory().await;
-    let folder = tempfile::tempdir().unwrap();
+    let fixture = Bed::memory().await;
+    let directory = tempfile::tempdir().unwrap();
     let alive = samples::DAY_START;
     let changes = vec![Change::SetAlive(alive)];
-    bed.stores.state.commit(changes).await.unwrap();
-    for (name, heard, expected) in [
+    fixture.stores.state.commit(changes).await.unwrap();
+    for (name, ping_cutoff, expected) in [
         ("before the mark", alive - SECOND, alive - SECOND),
         ("after the mark", alive + SECOND, alive),
     ] {
-        let bytes = backup::of_running(&bed.stores.state, "1", alive, heard).await;
-        let file = folder.path().join("backup");
+        let bytes = backup::of_running(&fixture.stores.state, "1", alive, ping_cutoff).await;
+        let file = directory.path().join("backup");
         fs::write(&file, bytes.unwrap()).unwrap();
-        let into = folder.path().join(name);
+        let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
         read.restore(&into, &[], NEW_LIFE).unwrap();
         let (_data, opened) = open_folder(&into).await;
@@ -129,8 +133,8 @@ async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
 
 #[tokio::test]
 async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
-    let bed = Bed::memory().await;
-    let folder = tempfile::tempdir().unwrap();
+    let fixture = Bed::memory().await;
+    let directory = tempfile::tempdir().unwrap();
     let missed = samples::heartbeat_durable(2, None);
     let miss = missed.unobserved.unwrap();
     let cause = Cause {
@@ -147,19 +151,19 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
         NEW_LIFE,
         miss.downtime.to,
     );
-    let [mut over, mut by_hand] = [open.clone(), open.clone()];
+    let [mut recovered, mut forced] = [open.clone(), open.clone()];
     let ended = miss.downtime.to + SECOND;
-    over.end(Resolution::Recovered, ended, ended);
-    by_hand.end(Resolution::Forced, ended, ended);
-    let mut foreign = over.clone();
+    recovered.end(Resolution::Recovered, ended, ended);
+    forced.end(Resolution::Forced, ended, ended);
+    let mut foreign = recovered.clone();
     if let Subject::System(facts) = &mut foreign.subject {
         facts.project = ProjectId::from_bytes([77; 16]);
     }
     for (name, incident, expected) in [
         ("open", open, Some(miss)),
         ("over in another project", foreign, Some(miss)),
-        ("over", over, None),
-        ("by hand", by_hand, Some(miss)),
+        ("over", recovered, None),
+        ("by hand", forced, Some(miss)),
     ] {
         let durable = Box::new(missed.clone());
         let changes = vec![
@@ -167,11 +171,11 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
             Change::PutHeartbeatDurable(samples::monitor_id(2), durable),
             Change::PutIncident(Box::new(incident)),
         ];
-        bed.stores.state.commit(changes).await.unwrap();
-        let bytes = backup::of(&bed.stores.state, "1", miss.downtime.to).await;
-        let file = folder.path().join("backup");
+        fixture.stores.state.commit(changes).await.unwrap();
+        let bytes = backup::of(&fixture.stores.state, "1", miss.downtime.to).await;
+        let file = directory.path().join("backup");
         fs::write(&file, bytes.unwrap()).unwrap();
-        let into = folder.path().join(name);
+        let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
         read.restore(&into, &[], NEW_LIFE).unwrap();
         let (_data, opened) = open_folder(&into).await;
@@ -185,47 +189,47 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
 
 #[tokio::test]
 async fn a_truncated_or_modified_backup_is_rejected() {
-    let bed = Bed::memory().await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
-    taken(&bed, &file).await;
-    let whole = fs::read(&file).unwrap();
-    let steps = (0..whole.len()).step_by(whole.len() / 97);
-    for at in steps.chain([whole.len() - 1]) {
-        fs::write(&file, &whole[..at]).unwrap();
+    let fixture = Bed::memory().await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("backup");
+    taken(&fixture, &file).await;
+    let intact = fs::read(&file).unwrap();
+    let steps = (0..intact.len()).step_by(intact.len() / 97);
+    for at in steps.chain([intact.len() - 1]) {
+        fs::write(&file, &intact[..at]).unwrap();
         assert!(backup::read(&file, &Plain).is_err(), "cut at {at}");
-        let mut flipped = whole.clone();
+        let mut flipped = intact.clone();
         flipped[at] ^= 0x10;
         fs::write(&file, &flipped).unwrap();
         assert!(backup::read(&file, &Plain).is_err(), "changed at {at}");
     }
-    fs::write(&file, [&whole[..], b"more"].concat()).unwrap();
+    fs::write(&file, [&intact[..], b"more"].concat()).unwrap();
     let longer = backup::read(&file, &Plain);
     assert!(matches!(longer, Err(RestoreError::Damaged { .. })));
     fs::write(&file, "something else").unwrap();
     let other = backup::read(&file, &Plain);
     assert!(matches!(other, Err(RestoreError::Foreign(_))));
-    let missing = backup::read(&folder.path().join("none"), &Plain);
+    let missing = backup::read(&directory.path().join("none"), &Plain);
     assert!(matches!(missing, Err(RestoreError::File { .. })));
 }
 
 #[tokio::test]
 async fn a_backup_of_a_running_store_is_a_consistent_snapshot() {
-    let bed = Bed::disk().await;
+    let fixture = Bed::disk().await;
     let writing = async {
         for n in 1..200 {
             let changes = vec![
                 Change::SetRevision(n),
                 Change::PutGeneration("cause".to_owned(), n),
             ];
-            bed.stores.state.commit(changes).await.unwrap();
+            fixture.stores.state.commit(changes).await.unwrap();
         }
     };
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("backup");
     let reading = async {
         for _ in 0..40 {
-            let bytes = backup::of(&bed.stores.state, "1", Time::EPOCH)
+            let bytes = backup::of(&fixture.stores.state, "1", Time::EPOCH)
                 .await
                 .unwrap();
             fs::write(&file, bytes).unwrap();

@@ -16,7 +16,7 @@ use crate::postgres;
 use crate::postgres::{DatabaseUrl, Membership};
 use crate::{DataDir, OpenError, Opened, Plain, State, Stores, memory, open};
 
-/// Stores of one kind, and a way to have them opened again.
+/// The stores of one backend, which can be reopened.
 pub(super) struct Bed {
     pub(super) stores: Stores,
     place: Place,
@@ -28,13 +28,13 @@ enum Place {
     Postgres(Database),
 }
 
-/// One term in PostgreSQL.
+/// The PostgreSQL stores of one leadership term.
 pub(super) struct Leader {
     pub(super) stores: Stores,
     pub(super) membership: Membership,
 }
 
-/// By this clock a lease never runs out for its holder.
+/// A stopped clock, so that a leader never sees its lease expire.
 struct Frozen;
 
 impl Clock for Frozen {
@@ -48,15 +48,15 @@ impl Clock for Frozen {
 }
 
 impl Leader {
-    /// Takes the lease, which is free or of the same name.
+    /// Acquires the lease, which must be free or held under the same name.
     pub(super) async fn start(database: &Database, name: &str) -> Self {
         let url = DatabaseUrl::parse(&database.url(), "").unwrap();
         let membership = Membership::new(url, Arc::new(Frozen));
         membership.prepare().await.unwrap();
-        let mut me = Member::default();
-        me.identity.name = name.to_owned();
+        let mut member = Member::default();
+        member.identity.name = name.to_owned();
         let cluster = membership.read().await.unwrap();
-        let lease = membership.take(&me, &cluster).await.unwrap().unwrap();
+        let lease = membership.take(&member, &cluster).await.unwrap().unwrap();
         let session = membership.session(lease).await.unwrap();
         let stores = postgres::open(session, EPOCH, Arc::new(Plain))
             .await
@@ -74,13 +74,13 @@ impl Bed {
     }
 
     pub(super) async fn disk() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let data = DataDir::open(folder.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let data = DataDir::open(directory.path()).unwrap();
         Self {
             stores: opened(&data).await.unwrap().stores,
             place: Place::Disk {
                 data,
-                _folder: folder,
+                _folder: directory,
             },
         }
     }
@@ -94,7 +94,7 @@ impl Bed {
         }
     }
 
-    /// Closes and opens; in memory nothing happens.
+    /// Closes and reopens the stores. Does nothing for the in-memory backend.
     pub(super) async fn reopen(&mut self) {
         match &self.place {
             Place::Memory => {}
@@ -123,16 +123,16 @@ pub(super) async fn opened(data: &DataDir) -> Result<Opened, OpenError> {
     open(data, EPOCH, Arc::new(Plain)).await
 }
 
-/// Opens a folder that was closed, or crashed, before.
-pub(super) async fn open_folder(folder: &Path) -> (DataDir, Result<Opened, OpenError>) {
-    let data = DataDir::open(folder).unwrap();
+/// Opens an existing data directory after a shutdown or crash.
+pub(super) async fn open_folder(directory: &Path) -> (DataDir, Result<Opened, OpenError>) {
+    let data = DataDir::open(directory).unwrap();
     let opened = opened(&data).await;
     (data, opened)
 }
 
-/// All files in a folder and in those below it.
-pub(super) fn files_below(folder: &Path, files: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap() {
+/// Appends all files under a directory to `files`, recursively.
+pub(super) fn files_below(directory: &Path, files: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             files_below(&path, files);

@@ -71,17 +71,17 @@ async fn audit(stores: &Stores) -> Vec<u64> {
 
 /// A closed directory with one round of [`work`].
 async fn used() -> (tempfile::TempDir, DataDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, opened) = open_folder(folder.path()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (data, opened) = open_folder(directory.path()).await;
     let stores = opened.unwrap().stores;
     work(&stores, 1).await;
     stores.close().await.unwrap();
-    (folder, data)
+    (directory, data)
 }
 
 #[tokio::test]
 async fn twenty_copies_of_a_busy_directory_start_with_everything_from_before_the_copy() {
-    let (_folder, data) = used().await;
+    let (_directory, data) = used().await;
     let busy = opened(&data).await.unwrap().stores;
     let (mut written, mut behind) = (1, BTreeSet::new());
     for seed in 0..20 {
@@ -121,7 +121,7 @@ async fn twenty_copies_of_a_busy_directory_start_with_everything_from_before_the
 #[tokio::test]
 async fn a_table_that_was_copied_during_a_compaction_does_not_cost_the_history() {
     for lacks_manifest in [true, false] {
-        let (_folder, data) = used().await;
+        let (_directory, data) = used().await;
         let keyspace = FjallTables::open(&data.history())
             .unwrap()
             .compact(Table::Log);
@@ -144,7 +144,7 @@ async fn a_table_that_was_copied_during_a_compaction_does_not_cost_the_history()
 
 #[tokio::test]
 async fn leftovers_of_an_interrupted_start_are_removed_and_need_no_recovery() {
-    let (_folder, data) = used().await;
+    let (_directory, data) = used().await;
     let snapshot = data.state().join("snap.00000000000FFFFF.generating");
     fs::write(&snapshot, "").unwrap();
     let partial_copy = data.path().join("state.opening");

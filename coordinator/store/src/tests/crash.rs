@@ -19,7 +19,8 @@ use crate::{
     Change, DataDir, HistoryNo, HistoryStore, RegionResult, StateStore, StoreError, StoredPing,
 };
 
-/// Names the child's folder; without it the child's test has nothing to do.
+/// The environment variable with the child's data directory. If it is unset, the child test does
+/// nothing.
 const FOLDER: &str = "VIGILMON_TEST_STORE_FOLDER";
 
 fn row_of(commit: u64) -> Change {
@@ -37,7 +38,8 @@ fn group_of(n: u64) -> Vec<RegionResult> {
         .collect()
 }
 
-/// Commits number n: a row, an incident of its own size, and n itself, all or nothing.
+/// Commits until an error occurs. Commit `n` atomically writes an outbox entry, an incident and
+/// revision `n`.
 async fn commit_on(state: &dyn StateStore, from: u64) -> StoreError {
     for n in from.. {
         let changes = vec![
@@ -55,16 +57,16 @@ async fn commit_on(state: &dyn StateStore, from: u64) -> StoreError {
 
 async fn append_on(history: &dyn HistoryStore, lane: u64) -> StoreError {
     for n in 0.. {
-        let kind = lane * 1_000_000 + n;
-        match history.append(&group_of(kind)).await {
-            Ok(no) => println!("acked group {} {kind}", no.0),
+        let seed = lane * 1_000_000 + n;
+        match history.append(&group_of(seed)).await {
+            Ok(no) => println!("acked group {} {seed}", no.0),
             Err(error) => return error,
         }
     }
     unreachable!("there are more numbers than groups")
 }
 
-/// Pings of a group, all or nothing.
+/// The number of pings per group. A group is written atomically.
 const PINGS: u64 = 5;
 
 /// The ping with this number: three heartbeats take turns, every seventh ping has a body.
@@ -74,7 +76,7 @@ fn ping_of(seq: u64) -> StoredPing {
     stored
 }
 
-/// Stores groups of pings; now and then what is far behind is forgotten.
+/// Appends groups of pings until an error occurs, and periodically truncates the log.
 async fn ping_on(history: &dyn HistoryStore) -> StoreError {
     loop {
         let first = history.last_ping() + 1;
@@ -92,8 +94,8 @@ async fn ping_on(history: &dyn HistoryStore) -> StoreError {
     }
 }
 
-/// What is marked in a minute: that the engine ran, and that a monitor could not be judged in every
-/// other one.
+/// The uptime marks of a minute: the engine ran, and in odd minutes a monitor could not be
+/// evaluated.
 fn marks_of(minute: u64) -> Vec<Mark> {
     let at = |minute: u64| DAY_START + Duration::from_mins(minute);
     let ran = Mark {
@@ -118,7 +120,7 @@ async fn marked(history: &dyn HistoryStore) -> u64 {
     last.map_or(0, |to| to.since(DAY_START).as_secs() / 60 - 1)
 }
 
-/// Marks minutes, from where it was left off.
+/// Marks minutes until an error occurs, resuming after the last stored one.
 async fn mark_on(history: &dyn HistoryStore) -> StoreError {
     for minute in marked(history).await + 1.. {
         match history.mark(&marks_of(minute)).await {
@@ -129,13 +131,13 @@ async fn mark_on(history: &dyn HistoryStore) -> StoreError {
     unreachable!("there are more numbers than minutes")
 }
 
-/// The child. Run by itself it passes at once.
+/// The child process. Passes immediately in a normal test run.
 #[tokio::test]
 async fn the_child_commits_until_it_cannot() {
-    let Some(folder) = std::env::var_os(FOLDER) else {
+    let Some(directory) = std::env::var_os(FOLDER) else {
         return;
     };
-    let data = DataDir::open(Path::new(&folder)).unwrap();
+    let data = DataDir::open(Path::new(&directory)).unwrap();
     let opened = match opened(&data).await {
         Ok(opened) => opened,
         Err(error) => return println!("refused {error}"),
@@ -170,23 +172,23 @@ async fn the_child_commits_until_it_cannot() {
     println!("refused everything");
 }
 
-fn start(command: Command, folder: &Path) -> (Child, BufReader<ChildStdout>) {
+fn start(command: Command, directory: &Path) -> (Child, BufReader<ChildStdout>) {
     start_test(
         command,
         "the_child_commits_until_it_cannot",
-        (FOLDER, folder),
+        (FOLDER, directory),
     )
 }
 
 fn start_test(
     mut command: Command,
     test: &str,
-    (variable, folder): (&str, &Path),
+    (variable, directory): (&str, &Path),
 ) -> (Child, BufReader<ChildStdout>) {
     let test = format!("tests::crash::{test}");
     let mut child = command
         .args(["--exact", "--nocapture", &test])
-        .env(variable, folder)
+        .env(variable, directory)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -195,7 +197,7 @@ fn start_test(
     (child, output)
 }
 
-/// What a child said was acknowledged.
+/// The acknowledgments and errors that a child printed.
 #[derive(Default)]
 struct Said {
     commit: u64,
@@ -207,8 +209,8 @@ struct Said {
 
 impl Said {
     fn hear(&mut self, line: &str) {
-        if let Some(refused) = line.strip_prefix("refused ") {
-            self.refused.push(refused.to_owned());
+        if let Some(error) = line.strip_prefix("refused ") {
+            self.refused.push(error.to_owned());
         }
         let number = |text: &str| text.parse::<u64>().unwrap();
         let words: Vec<_> = line.split(' ').collect();
@@ -216,16 +218,17 @@ impl Said {
             ["acked", "commit", n] => self.commit = number(n),
             ["acked", "ping", n] => self.ping = number(n),
             ["acked", "minute", n] => self.minute = number(n),
-            ["acked", "group", no, kind] => self.groups.push((number(no), number(kind))),
+            ["acked", "group", no, seed] => self.groups.push((number(no), number(seed))),
             _ => {}
         }
     }
 
-    /// Everything that was acknowledged is in the folder, and nothing but a prefix.
-    async fn check(&self, folder: &Path) {
-        let blobs = std::fs::read_dir(folder.join("state/blobs")).unwrap();
+    /// Asserts that the directory holds a prefix of the writes that includes every acknowledged
+    /// one.
+    async fn check(&self, directory: &Path) {
+        let blobs = std::fs::read_dir(directory.join("state/blobs")).unwrap();
         assert_eq!(blobs.count(), 0, "files that nobody syncs");
-        let (_data, opened) = open_folder(folder).await;
+        let (_data, opened) = open_folder(directory).await;
         let opened = opened.unwrap();
         let state = opened.state;
         assert!(
@@ -245,9 +248,9 @@ impl Said {
         let chunks = history.replay(HistoryNo(0), usize::MAX).await.unwrap();
         let numbers: Vec<_> = chunks.iter().map(|c| c.no.0).collect();
         assert_eq!(numbers, (1..=history.last().0).collect::<Vec<_>>());
-        for (no, kind) in &self.groups {
+        for (no, seed) in &self.groups {
             let chunk = &chunks[usize::try_from(no - 1).unwrap()];
-            assert_eq!(chunk.results, group_of(*kind), "group {no}");
+            assert_eq!(chunk.results, group_of(*seed), "group {no}");
         }
         self.check_pings(&**history).await;
         self.check_marks(&**history).await;
@@ -257,13 +260,13 @@ impl Said {
     async fn check_marks(&self, history: &dyn HistoryStore) {
         let last = marked(history).await;
         assert!(last >= self.minute, "{last} < {}", self.minute);
-        let mut wanted = UptimeLog::default();
+        let mut expected = UptimeLog::default();
         let all = (1..=last).flat_map(marks_of);
-        all.for_each(|mark| wanted.take(&mark));
+        all.for_each(|mark| expected.take(&mark));
         let mut found = UptimeLog::default();
         let marks = history.marks(Time::EPOCH).await.unwrap();
         marks.iter().for_each(|mark| found.take(mark));
-        assert_eq!(found, wanted, "up to minute {last}");
+        assert_eq!(found, expected, "up to minute {last}");
     }
 
     async fn check_pings(&self, history: &dyn HistoryStore) {
@@ -290,80 +293,80 @@ impl Said {
 
 #[tokio::test]
 async fn a_killed_process_leaves_a_prefix_with_every_acknowledged_commit() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut said = Said::default();
+    let directory = tempfile::tempdir().unwrap();
+    let mut report = Said::default();
     for round in 1..=5 {
         let exe = std::env::current_exe().unwrap();
-        let (mut child, output) = start(Command::new(exe), folder.path());
+        let (mut child, output) = start(Command::new(exe), directory.path());
         let mut lines = output.lines().map(Result::unwrap);
         for line in lines
             .by_ref()
             .filter(|l| l.starts_with("acked"))
             .take(round * 37)
         {
-            said.hear(&line);
+            report.hear(&line);
         }
         child.kill().unwrap();
         child.wait().unwrap();
-        // What it said before the signal reached it.
-        lines.for_each(|line| said.hear(&line));
-        said.check(folder.path()).await;
+        // Read the output from before the signal arrived.
+        lines.for_each(|line| report.hear(&line));
+        report.check(directory.path()).await;
     }
-    assert!(said.commit > 0 && said.ping > 0 && said.minute > 0);
-    assert!(!said.groups.is_empty());
+    assert!(report.commit > 0 && report.ping > 0 && report.minute > 0);
+    assert!(!report.groups.is_empty());
 }
 
 #[tokio::test]
 async fn a_full_disk_causes_a_clear_error_and_no_data_loss() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut shell = Command::new("sh");
     // Without the trap the signal would end the process instead.
     shell.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh"]);
     shell.arg(std::env::current_exe().unwrap());
-    let (mut child, output) = start(shell, folder.path());
-    let mut said = Said::default();
+    let (mut child, output) = start(shell, directory.path());
+    let mut report = Said::default();
     let mut lines = output.lines().map(Result::unwrap);
     for line in lines.by_ref().filter(|l| l.starts_with("acked")).take(100) {
-        said.hear(&line);
+        report.hear(&line);
     }
-    // From here on no file takes anything more, as on a full disk.
+    // From here on, writes fail as they would on a full disk.
     let limit = format!("--pid={}", child.id());
     let limited = Command::new("prlimit")
         .args([&*limit, "--fsize=4096"])
         .status();
     assert!(limited.unwrap().success());
-    lines.for_each(|line| said.hear(&line));
+    lines.for_each(|line| report.hear(&line));
     assert!(child.wait().unwrap().success());
-    assert_eq!(said.refused.len(), 6, "{:?}", said.refused);
-    for refused in &said.refused[..5] {
-        let folder = folder.path().canonicalize().unwrap();
-        assert!(refused.contains(folder.to_str().unwrap()), "{refused}");
+    assert_eq!(report.refused.len(), 6, "{:?}", report.refused);
+    for error in &report.refused[..5] {
+        let directory = directory.path().canonicalize().unwrap();
+        assert!(error.contains(directory.to_str().unwrap()), "{error}");
         assert!(
-            refused.contains("free up space or repair the disk"),
-            "{refused}"
+            error.contains("free up space or repair the disk"),
+            "{error}"
         );
     }
-    said.check(folder.path()).await;
+    report.check(directory.path()).await;
 }
 
 #[test]
 fn a_full_disk_at_startup_is_not_reported_as_corruption() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut shell = Command::new("sh");
     shell.args(["-c", "trap '' XFSZ; ulimit -f 16; exec \"$@\"", "sh"]);
     shell.arg(std::env::current_exe().unwrap());
-    let (mut child, output) = start(shell, folder.path());
-    let mut said = Said::default();
-    output.lines().for_each(|line| said.hear(&line.unwrap()));
+    let (mut child, output) = start(shell, directory.path());
+    let mut report = Said::default();
+    output.lines().for_each(|line| report.hear(&line.unwrap()));
     child.wait().unwrap();
-    let refused = said.refused.concat();
-    assert!(refused.contains("cannot be opened"), "{refused}");
+    let error = report.refused.concat();
+    assert!(error.contains("cannot be opened"), "{error}");
     assert!(
-        refused.contains("free up space or repair the disk"),
-        "{refused}"
+        error.contains("free up space or repair the disk"),
+        "{error}"
     );
-    // With room again it starts as if nothing had been.
-    let data = DataDir::open(folder.path()).unwrap();
+    // With free space again, the stores open normally.
+    let data = DataDir::open(directory.path()).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();
@@ -372,14 +375,14 @@ fn a_full_disk_at_startup_is_not_reported_as_corruption() {
     });
 }
 
-/// Names the folder of the child that summarises.
+/// The environment variable with the data directory of the summarizing child.
 const SUMMARISED: &str = "VIGILMON_TEST_SUMMARISED_FOLDER";
-/// More than one step takes.
+/// More monitors than one summary step processes.
 const MONITORS: u64 = 1200;
-/// Hours that results keep coming for.
+/// The number of hours that the results are spread over.
 const HOURS: u32 = 3;
 
-/// A result of each monitor for one of the hours, and one of those that came before.
+/// One result per monitor. For every seventh monitor, it has the previous group's timestamp.
 fn late_group(n: u64) -> Vec<RegionResult> {
     let at = |n: u64| {
         let hour = u32::try_from(n).unwrap() % HOURS;
@@ -394,19 +397,19 @@ fn late_group(n: u64) -> Vec<RegionResult> {
     results.collect()
 }
 
-/// The child. Run by itself it passes at once.
+/// The child process. Passes immediately in a normal test run.
 #[tokio::test]
 async fn the_child_summarises_until_it_is_killed() {
-    let Some(folder) = std::env::var_os(SUMMARISED) else {
+    let Some(directory) = std::env::var_os(SUMMARISED) else {
         return;
     };
-    let data = DataDir::open(Path::new(&folder)).unwrap();
+    let data = DataDir::open(Path::new(&directory)).unwrap();
     let history = opened(&data).await.unwrap().stores.history;
     for n in history.last().0.. {
         let no = history.append(&late_group(n)).await.unwrap();
-        // At first the hours are young, later what comes is late.
-        let young = DAY_START + HOUR * HOURS + Duration::from_mins(11);
-        let now = if n < 3 { young } else { young + HOUR };
+        // The first groups arrive while their hours are recent. The others arrive late.
+        let early = DAY_START + HOUR * HOURS + Duration::from_mins(11);
+        let now = if n < 3 { early } else { early + HOUR };
         history.seal(no, now).await.unwrap();
         println!("sealed {n}");
         while history.summarise(now).await.unwrap() {
@@ -417,18 +420,18 @@ async fn the_child_summarises_until_it_is_killed() {
 
 #[tokio::test]
 async fn a_process_killed_while_it_summarises_leaves_summaries_of_all_results() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for round in 1..=6 {
         let exe = Command::new(std::env::current_exe().unwrap());
         let test = "the_child_summarises_until_it_is_killed";
-        let (mut child, output) = start_test(exe, test, (SUMMARISED, folder.path()));
+        let (mut child, output) = start_test(exe, test, (SUMMARISED, directory.path()));
         let steps = output.lines().map(Result::unwrap);
         let steps = steps.filter(|line| line == "took a step" || line.starts_with("sealed"));
         assert_eq!(steps.take(round * 3 + 1).count(), round * 3 + 1);
         child.kill().unwrap();
         child.wait().unwrap();
     }
-    let (_data, opened) = open_folder(folder.path()).await;
+    let (_data, opened) = open_folder(directory.path()).await;
     let history = opened.unwrap().stores.history;
     let now = DAY_START + HOUR * 24;
     history.seal(history.last(), now).await.unwrap();

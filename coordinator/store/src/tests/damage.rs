@@ -18,10 +18,10 @@ use crate::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, S
 
 const COMMITS: u64 = 20;
 
-/// A folder with something in all its parts, closed.
+/// A closed data directory with state, results and pings.
 async fn filled() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    let data = DataDir::open(folder.path()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let data = DataDir::open(directory.path()).unwrap();
     let stores = opened(&data).await.unwrap().stores;
     for n in 1..=COMMITS {
         let started = DAY_START + Duration::from_secs(n * 60);
@@ -52,10 +52,10 @@ async fn filled() -> tempfile::TempDir {
         .await
         .unwrap();
     stores.close().await.unwrap();
-    folder
+    directory
 }
 
-/// A way to damage a file, and its name.
+/// A named way to corrupt a file.
 type Damage = (&'static str, fn(&Path));
 
 fn damages() -> [Damage; 4] {
@@ -83,7 +83,8 @@ fn damages() -> [Damage; 4] {
     ]
 }
 
-/// What a folder holds is all there, or the damage shows by an error at the latest when read.
+/// Asserts that no data was lost silently. Returns `true` if it is intact and `false` if a read
+/// fails.
 async fn is_whole_or_says_so(opened: Opened) -> bool {
     let state = &opened.state;
     let n = usize::try_from(COMMITS).unwrap();
@@ -128,42 +129,42 @@ async fn damage_every_file_of(store: &str) {
     let mut files = Vec::new();
     files_below(&pristine.path().join(store), &mut files);
     assert!(!files.is_empty());
-    let mut noticed = 0;
+    let mut detected = 0;
     for file in &files {
         let file = file.strip_prefix(pristine.path()).unwrap();
-        for (how, damage) in damages() {
-            let folder = tempfile::tempdir().unwrap();
-            copy(pristine.path(), folder.path());
-            damage(&folder.path().join(file));
-            let damaged = fs::read(folder.path().join(file)).unwrap();
-            let what = format!("{} {how}", file.display());
-            match open_folder(folder.path()).await.1 {
+        for (damage_name, damage) in damages() {
+            let directory = tempfile::tempdir().unwrap();
+            copy(pristine.path(), directory.path());
+            damage(&directory.path().join(file));
+            let damaged = fs::read(directory.path().join(file)).unwrap();
+            let case = format!("{} {damage_name}", file.display());
+            match open_folder(directory.path()).await.1 {
                 Ok(opened) => {
-                    let is_whole = is_whole_or_says_so(opened).await;
-                    noticed += usize::from(!is_whole);
+                    let is_intact = is_whole_or_says_so(opened).await;
+                    detected += usize::from(!is_intact);
                 }
                 Err(error) => {
-                    noticed += 1;
+                    detected += 1;
                     if store == "state" {
-                        let left = fs::read(folder.path().join(file)).unwrap();
-                        assert!(left == damaged, "{what}: neither mended nor thrown away");
+                        let left = fs::read(directory.path().join(file)).unwrap();
+                        assert!(left == damaged, "{case}: neither mended nor thrown away");
                     }
                     assert!(
                         matches!(error, OpenError::Damaged { .. }),
-                        "{what}: {error}"
+                        "{case}: {error}"
                     );
                     let text = error.to_string();
-                    let data = folder.path().canonicalize().unwrap();
-                    assert!(text.contains(data.to_str().unwrap()), "{what}: {text}");
-                    assert!(text.contains("no backup was found"), "{what}: {text}");
+                    let data = directory.path().canonicalize().unwrap();
+                    assert!(text.contains(data.to_str().unwrap()), "{case}: {text}");
+                    assert!(text.contains("no backup was found"), "{case}: {text}");
                 }
             }
         }
     }
-    assert!(noticed > 0);
+    assert!(detected > 0);
 }
 
-/// Copies a folder's content; long files of nothing stay short on the disk.
+/// Copies a directory's contents, keeping files sparse.
 fn copy(from: &Path, to: &Path) {
     let mut all = from.as_os_str().to_owned();
     all.push("/.");
@@ -183,9 +184,9 @@ async fn a_corrupt_history_file_fails_startup_or_loses_nothing() {
 }
 
 async fn refused_without(store: &str) -> String {
-    let folder = filled().await;
-    fs::remove_dir_all(folder.path().join(store)).unwrap();
-    match open_folder(folder.path()).await.1 {
+    let directory = filled().await;
+    fs::remove_dir_all(directory.path().join(store)).unwrap();
+    match open_folder(directory.path()).await.1 {
         Ok(_) => panic!("opened without its {store}"),
         Err(error) => error.to_string(),
     }
@@ -215,11 +216,11 @@ fn new_epoch() -> Epoch {
 
 #[tokio::test]
 async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
-    let folder = filled().await;
-    let history = folder.path().join("history");
+    let directory = filled().await;
+    let history = directory.path().join("history");
     fs::remove_dir_all(&history).unwrap();
-    let (data, refused) = open_folder(folder.path()).await;
-    assert!(matches!(refused, Err(OpenError::HistoryMissing { .. })));
+    let (data, rejected) = open_folder(directory.path()).await;
+    assert!(matches!(rejected, Err(OpenError::HistoryMissing { .. })));
     assert!(!history.exists(), "the original can still be moved back");
 
     let reset = open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain)).await;
@@ -239,8 +240,8 @@ async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
 
 #[tokio::test]
 async fn an_existing_history_is_never_discarded() {
-    let folder = filled().await;
-    let data = DataDir::open(folder.path()).unwrap();
+    let directory = filled().await;
+    let data = DataDir::open(directory.path()).unwrap();
     let open = || open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain));
     let intact = open().await.unwrap();
     assert_ne!(intact.state.epoch, new_epoch());
@@ -248,7 +249,7 @@ async fn an_existing_history_is_never_discarded() {
     intact.stores.close().await.unwrap();
     drop(intact);
 
-    replace_history_with_an_empty_one(folder.path());
+    replace_history_with_an_empty_one(directory.path());
     let text = open().await.err().unwrap().to_string();
     assert!(
         text.contains("it ends at result group 0, expected 20"),
@@ -262,12 +263,12 @@ async fn an_existing_history_is_never_discarded() {
 
 #[tokio::test]
 async fn a_state_older_than_the_history_is_detected() {
-    let folder = filled().await;
-    let (data, opened_before) = open_folder(folder.path()).await;
+    let directory = filled().await;
+    let (data, opened_before) = open_folder(directory.path()).await;
     let stores = opened_before.unwrap().stores;
     stores.close().await.unwrap();
     let older = tempfile::tempdir().unwrap();
-    copy(&folder.path().join("state"), older.path());
+    copy(&directory.path().join("state"), older.path());
     let stores = opened(&data).await.unwrap().stores;
     stores
         .state
@@ -281,11 +282,11 @@ async fn a_state_older_than_the_history_is_detected() {
         .unwrap();
     stores.close().await.unwrap();
     drop(data);
-    fs::remove_dir_all(folder.path().join("state")).unwrap();
-    copy(older.path(), &folder.path().join("state"));
-    fs::create_dir(folder.path().join("backups")).unwrap();
-    fs::write(folder.path().join("backups/one.backup"), "x").unwrap();
-    let error = match open_folder(folder.path()).await.1 {
+    fs::remove_dir_all(directory.path().join("state")).unwrap();
+    copy(older.path(), &directory.path().join("state"));
+    fs::create_dir(directory.path().join("backups")).unwrap();
+    fs::write(directory.path().join("backups/one.backup"), "x").unwrap();
+    let error = match open_folder(directory.path()).await.1 {
         Ok(_) => panic!("an older state was taken"),
         Err(error) => error.to_string(),
     };
@@ -310,23 +311,23 @@ async fn a_history_that_lost_pings_is_detected() {
             ),
         ],
     ] {
-        let folder = tempfile::tempdir_in(data.path()).unwrap();
-        let (kept, opened) = open_folder(folder.path()).await;
+        let directory = tempfile::tempdir_in(data.path()).unwrap();
+        let (data_dir, opened) = open_folder(directory.path()).await;
         let stores = opened.unwrap().stores;
-        let had = if changes.len() == 1 { 5 } else { 7 };
-        let pings = vec![samples::stored_ping(1, had, 1)];
+        let last_ping = if changes.len() == 1 { 5 } else { 7 };
+        let pings = vec![samples::stored_ping(1, last_ping, 1)];
         stores.history.append_pings(pings, vec![]).await.unwrap();
         stores.state.commit(changes).await.unwrap();
         stores.close().await.unwrap();
-        drop(kept);
-        replace_history_with_an_empty_one(folder.path());
-        let error = open_folder(folder.path())
+        drop(data_dir);
+        replace_history_with_an_empty_one(directory.path());
+        let error = open_folder(directory.path())
             .await
             .1
             .err()
             .unwrap()
             .to_string();
-        let says = format!("it ends at ping 0, expected {had}");
-        assert!(error.contains(&says), "{error}");
+        let expected = format!("it ends at ping 0, expected {last_ping}");
+        assert!(error.contains(&expected), "{error}");
     }
 }

@@ -6,7 +6,7 @@ use super::bed::Leader;
 use super::samples::{self, DAY_START, EPOCH};
 use crate::{Change, HistoryNo, StoreError};
 
-/// The newest claim of the state.
+/// An SQL condition that selects the state store's newest claim.
 const NEWEST: &str = "line = 0 AND no = (SELECT max(no) FROM vigilmon.claim WHERE line = 0)";
 
 async fn take_over(database: &Database, name: &str) -> Leader {
@@ -52,7 +52,7 @@ async fn a_former_leader_cannot_write_even_if_its_lease_looks_valid() {
 async fn a_write_whose_response_was_lost_counts_as_committed() {
     let database = Database::create();
     let leader = Leader::start(&database, "a").await;
-    // What the first attempt left, before its connection broke.
+    // Simulate a first attempt that committed before its connection broke.
     database.sql(&format!(
         "INSERT INTO vigilmon.claim SELECT line, no + 1, term, upto + 1 FROM vigilmon.claim WHERE {NEWEST};
          SELECT pg_terminate_backend(pid) FROM pg_stat_activity
@@ -114,7 +114,7 @@ async fn claims_and_connections_are_bounded() {
         WHERE datname = current_database() AND application_name = 'vigilmon'";
     assert_eq!(database.sql(connections), "t");
 
-    // Pages from the database, then what is in memory.
+    // Replay reads pages from the database, then the groups in memory.
     let next = take_over(&database, "b").await;
     next.stores.history.append(&result).await.unwrap();
     let groups = next

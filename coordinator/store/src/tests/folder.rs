@@ -21,45 +21,45 @@ fn a_new_directory_is_private_and_ignored_by_git() {
 
 #[test]
 fn an_unrelated_directory_is_rejected_and_left_unchanged() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("thesis.tex"), "x").unwrap();
-    let error = DataDir::open(folder.path()).unwrap_err();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("thesis.tex"), "x").unwrap();
+    let error = DataDir::open(directory.path()).unwrap_err();
     assert!(matches!(error, DataDirError::Foreign { .. }));
     let text = error.to_string();
-    assert!(text.contains(folder.path().to_str().unwrap()), "{text}");
+    assert!(text.contains(directory.path().to_str().unwrap()), "{text}");
     assert!(
         text.contains("thesis.tex") && text.contains("--data"),
         "{text}"
     );
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
 }
 
 #[test]
 fn unknown_files_in_a_data_directory_are_ignored() {
-    let folder = tempfile::tempdir().unwrap();
-    drop(DataDir::open(folder.path()).unwrap());
-    fs::write(folder.path().join("notes.txt"), "mine").unwrap();
-    drop(DataDir::open(folder.path()).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    drop(DataDir::open(directory.path()).unwrap());
+    fs::write(directory.path().join("notes.txt"), "mine").unwrap();
+    drop(DataDir::open(directory.path()).unwrap());
     assert_eq!(
-        fs::read_to_string(folder.path().join("notes.txt")).unwrap(),
+        fs::read_to_string(directory.path().join("notes.txt")).unwrap(),
         "mine"
     );
 }
 
 #[test]
 fn a_locked_directory_is_rejected_until_released() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = DataDir::open(folder.path()).unwrap();
-    let second = DataDir::open(folder.path()).unwrap_err();
+    let directory = tempfile::tempdir().unwrap();
+    let first = DataDir::open(directory.path()).unwrap();
+    let second = DataDir::open(directory.path()).unwrap_err();
     assert!(matches!(second, DataDirError::InUse { .. }), "{second}");
     drop(first);
-    DataDir::open(folder.path()).unwrap();
+    DataDir::open(directory.path()).unwrap();
 }
 
 #[test]
 fn failure_to_create_the_directory_reports_the_path_and_the_fix() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("file");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("file");
     fs::write(&file, "x").unwrap();
     let text = DataDir::open(&file.join("data")).unwrap_err().to_string();
     assert!(
@@ -70,23 +70,26 @@ fn failure_to_create_the_directory_reports_the_path_and_the_fix() {
 
 #[test]
 fn a_directory_of_a_newer_format_is_rejected_with_the_required_version() {
-    let folder = tempfile::tempdir().unwrap();
-    let mark = format!("{} (version 9.1.0)", FORMAT + 1);
-    fs::write(folder.path().join("vigilmon.format"), &mark).unwrap();
-    let text = DataDir::open(folder.path()).unwrap_err().to_string();
-    assert!(text.contains(&format!("has data format {mark}")), "{text}");
+    let directory = tempfile::tempdir().unwrap();
+    let marker = format!("{} (version 9.1.0)", FORMAT + 1);
+    fs::write(directory.path().join("vigilmon.format"), &marker).unwrap();
+    let text = DataDir::open(directory.path()).unwrap_err().to_string();
+    assert!(
+        text.contains(&format!("has data format {marker}")),
+        "{text}"
+    );
 }
 
 #[tokio::test]
 async fn the_format_is_recorded_only_once_the_stores_have_opened() {
     for before in ["1\n", ""] {
-        let folder = tempfile::tempdir().unwrap();
-        let mark = folder.path().join("vigilmon.format");
-        fs::write(&mark, before).unwrap();
-        let data = DataDir::open(folder.path()).unwrap();
-        assert_eq!(fs::read_to_string(&mark).unwrap(), before);
+        let directory = tempfile::tempdir().unwrap();
+        let marker = directory.path().join("vigilmon.format");
+        fs::write(&marker, before).unwrap();
+        let data = DataDir::open(directory.path()).unwrap();
+        assert_eq!(fs::read_to_string(&marker).unwrap(), before);
         opened(&data).await.unwrap().stores.close().await.unwrap();
-        let after = fs::read_to_string(&mark).unwrap();
+        let after = fs::read_to_string(&marker).unwrap();
         assert!(after.starts_with(&format!("{FORMAT} (version ")), "{after}");
     }
 }

@@ -9,13 +9,13 @@ use crate::{Change, HistoryNo, HistoryRecord, ResultQuery};
 /// Days of the simulated month.
 const DAYS: u64 = 30;
 const DAY: Duration = Duration::from_hours(24);
-/// The state of a few monitors, with what sled keeps around it.
+/// The size limit in bytes for the state of a few monitors, including sled's overhead.
 const STATE_MAX: u64 = 8 * 1024 * 1024;
 
 #[tokio::test]
 async fn a_month_of_results_leaves_the_state_as_small_as_before() {
-    let bed = Bed::disk().await;
-    let (state, history) = (&bed.stores.state, &bed.stores.history);
+    let fixture = Bed::disk().await;
+    let (state, history) = (&fixture.stores.state, &fixture.stores.history);
     let monitors = (0..20).map(|n| Change::PutMonitor(Box::new(samples::monitor(n))));
     state.commit(monitors.collect()).await.unwrap();
     let mut no = HistoryNo(0);
@@ -28,23 +28,23 @@ async fn a_month_of_results_leaves_the_state_as_small_as_before() {
                 .map(|(m, n)| samples::up(*m, 1, at(*n)))
                 .collect();
             no = history.append(&group).await.unwrap();
-            // What comes with a commit and goes: a message, its delivery, the number applied.
-            let came = vec![
+            // Short-lived state: an outbox entry, a pending audit entry and the applied position.
+            let changes = vec![
                 Change::PutRow(Box::new(samples::row(hour))),
                 Change::Record(HistoryRecord::Audit(samples::audit(no.0))),
                 Change::SetApplied(no),
             ];
-            state.commit(came).await.unwrap();
+            state.commit(changes).await.unwrap();
             state.commit(vec![Change::RemoveRow(hour)]).await.unwrap();
         }
-        bed.stores.settle().await.unwrap();
+        fixture.stores.settle().await.unwrap();
         history.seal(no, day + DAY + DAY).await.unwrap();
-        bed.summarise(day + DAY + DAY).await;
+        fixture.summarise(day + DAY + DAY).await;
         history.drop_before(day - DAY * 6).await.unwrap();
     }
     let size = state.size().await.unwrap();
     assert!(size < STATE_MAX, "the state has {size} bytes");
-    assert!(bed.state().await.rows.is_empty());
+    assert!(fixture.state().await.rows.is_empty());
     assert!(history.replay(HistoryNo(0), 1).await.unwrap().is_empty());
     let query = ResultQuery {
         monitor: samples::monitor_id(3),
@@ -59,13 +59,14 @@ async fn a_month_of_results_leaves_the_state_as_small_as_before() {
 
 /// Heartbeats of the simulated month, pinged and checkpointed once an hour.
 const HEARTBEATS: u64 = 100;
-/// Alive marks of an hour. There are 720, but sled uses its space again after some thousand.
+/// Alive marks per simulated hour. A real hour has 720, but sled reuses its space after a few
+/// thousand.
 const MARKS: u64 = 8;
 
 #[tokio::test]
 async fn a_month_of_alive_marks_and_checkpoints_leaves_the_state_as_small_as_before() {
-    let bed = Bed::disk().await;
-    let (state, history) = (&bed.stores.state, &bed.stores.history);
+    let fixture = Bed::disk().await;
+    let (state, history) = (&fixture.stores.state, &fixture.stores.history);
     let heartbeats = (0..HEARTBEATS).map(|n| Change::PutHeartbeat(Box::new(samples::heartbeat(n))));
     state.commit(heartbeats.collect()).await.unwrap();
     for hour in 0..DAYS * 24 {
@@ -78,7 +79,7 @@ async fn a_month_of_alive_marks_and_checkpoints_leaves_the_state_as_small_as_bef
         let pings = (0..HEARTBEATS)
             .map(|n| samples::stored_ping(n, hour * HEARTBEATS + n + 1, hour + 1))
             .collect();
-        // Each keeps the bodies of its last two pings.
+        // Each heartbeat keeps the bodies of its last two pings.
         let dropped = (hour.saturating_sub(2) * HEARTBEATS..hour.saturating_sub(1) * HEARTBEATS)
             .map(|n| n + 1)
             .collect();

@@ -43,8 +43,8 @@ fn records(n: u64) -> Vec<HistoryRecord> {
     ]
 }
 
-async fn back_up_and_restore(bed: Bed) {
-    let history = &bed.stores.history;
+async fn back_up_and_restore(fixture: Bed) {
+    let history = &fixture.stores.history;
     // These take several pages.
     let large = (10..22).map(|n| {
         HistoryRecord::Audit(AuditEntry {
@@ -62,13 +62,15 @@ async fn back_up_and_restore(bed: Bed) {
     history.mark(&[running]).await.unwrap();
     let no = history.append(&[samples::up(1, 1, DAY_START)]).await;
     history.seal(no.unwrap(), now).await.unwrap();
-    bed.summarise(now).await;
+    fixture.summarise(now).await;
     let pending = records(1).into_iter().map(Change::Record).collect();
-    bed.stores.state.commit(pending).await.unwrap();
+    fixture.stores.state.commit(pending).await.unwrap();
 
-    let folder = tempfile::tempdir().unwrap();
-    let [file, into] = ["backup", "data"].map(|name| folder.path().join(name));
-    let pieces = backup::stream(bed.stores.clone(), now, now).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let [file, into] = ["backup", "data"].map(|name| directory.path().join(name));
+    let pieces = backup::stream(fixture.stores.clone(), now, now)
+        .await
+        .unwrap();
     std::fs::write(&file, pieces.try_concat().await.unwrap()).unwrap();
     let read = backup::read(&file, &Plain).unwrap();
     read.restore(&into, &[], Epoch::from_bytes([9; 16]))
@@ -84,14 +86,14 @@ async fn back_up_and_restore(bed: Bed) {
     ] {
         let found = entries(&restored, table).await;
         assert_eq!(found.len(), count, "{table:?}");
-        assert!(found == entries(&bed.stores, table).await, "{table:?}");
+        assert!(found == entries(&fixture.stores, table).await, "{table:?}");
     }
     let marks = restored.history.marks(Time::EPOCH + HOUR).await.unwrap();
     assert!(marks.contains(&running));
 }
 
-async fn expire(bed: Bed) {
-    let history = &bed.stores.history;
+async fn expire(fixture: Bed) {
+    let history = &fixture.stores.history;
     let mut all: Vec<_> = [1, 2000, 2001].into_iter().flat_map(records).collect();
     // More than one batch.
     all.extend((2..1102).map(|n| HistoryRecord::Audit(samples::audit(n))));
@@ -117,11 +119,15 @@ async fn expire(bed: Bed) {
         };
         history.expire(retention, cutoff + HOUR).await.unwrap();
         for (table, count) in tables.into_iter().zip(counts) {
-            assert_eq!(entries(&bed.stores, table).await.len(), count, "{table:?}");
+            assert_eq!(
+                entries(&fixture.stores, table).await.len(),
+                count,
+                "{table:?}"
+            );
         }
     }
     history.drop_spans_before(cutoff).await.unwrap();
-    assert_eq!(entries(&bed.stores, Table::Spans).await.len(), 3);
+    assert_eq!(entries(&fixture.stores, Table::Spans).await.len(), 3);
 }
 
 #[tokio::test]

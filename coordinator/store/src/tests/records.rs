@@ -84,8 +84,8 @@ fn observations() -> impl Strategy<Value = Observation> {
 }
 
 fn runs() -> impl Strategy<Value = Run> {
-    let asked = (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::Asked { nonce, n });
-    prop_oneof![times().prop_map(Run::Slot), asked]
+    let on_demand = (any::<u64>(), any::<u32>()).prop_map(|(nonce, n)| Run::Asked { nonce, n });
+    prop_oneof![times().prop_map(Run::Slot), on_demand]
 }
 
 prop_compose! {
@@ -182,7 +182,7 @@ proptest! {
         prop_assert_eq!(record::decode::<DeliveryRecord>(&record::encode(&delivery)).unwrap(), delivery);
         let agent = AgentRecord { last_seen: at, revoked_at: until, revision: n, build: text.clone(), ..samples::agent(2) };
         prop_assert_eq!(record::decode::<AgentRecord>(&record::encode(&agent)).unwrap(), agent);
-        // However it was typed: what is shown is kept composed.
+        // Display names are stored in Unicode NFC.
         let text = composed(&text).into_owned();
         let region = RegionRecord { display_name: Some(text), created_at: at, ..samples::region_record(1) };
         prop_assert_eq!(record::decode::<RegionRecord>(&record::encode(&region)).unwrap(), region);
@@ -212,19 +212,19 @@ fn any_ping() -> impl Strategy<Value = Ping> {
     ];
     let methods = [Method::Get, Method::Head, Method::Post, Method::Put];
     let numbers = (any::<[u8; 16]>(), any::<u64>(), any::<u64>(), times());
-    let said = (
+    let content = (
         signals,
         prop::option::of("[A-Za-z0-9._-]{1,64}"),
         prop::option::of(".{1,160}"),
     );
-    let came = (
+    let origin = (
         prop::sample::select(methods.to_vec()),
         prop::option::of(any::<std::net::IpAddr>()),
         ".{0,100}",
     );
     let sizes = (any::<u32>(), any::<u32>(), any::<u64>());
     let shares = (any::<u32>(), any::<bool>());
-    (numbers, said, came, sizes, shares).prop_map(
+    (numbers, content, origin, sizes, shares).prop_map(
         |(
             (id, seq, n, at),
             (signal, rid, message),
@@ -259,29 +259,26 @@ fn heartbeats_and_pings_of_an_unsupported_version_are_rejected() {
     };
     let version = "unsupported record version 2";
     let heartbeat = of_another(record::encode(&samples::heartbeat(1)));
-    let refused = record::decode::<Heartbeat>(&heartbeat).unwrap_err();
-    assert_eq!(refused.to_string(), version);
+    let error = record::decode::<Heartbeat>(&heartbeat).unwrap_err();
+    assert_eq!(error.to_string(), version);
     let mut group = pings::Group::with_capacity(1);
     let ping = of_another(group.push(&samples::ping(1, 1, 1)));
-    let refused = record::decode::<Ping>(&ping).unwrap_err();
-    assert_eq!(refused.to_string(), version);
-    let refused = pings::decode(&of_another(group.done())).unwrap_err();
-    assert_eq!(refused.to_string(), version);
+    let error = record::decode::<Ping>(&ping).unwrap_err();
+    assert_eq!(error.to_string(), version);
+    let error = pings::decode(&of_another(group.done())).unwrap_err();
+    assert_eq!(error.to_string(), version);
     let body = of_another(pings::encode_body(b"all went well"));
-    let refused = pings::decode_body(body).unwrap_err();
-    assert_eq!(refused.to_string(), version);
+    let error = pings::decode_body(body).unwrap_err();
+    assert_eq!(error.to_string(), version);
 }
 
 #[test]
 fn an_invalid_stored_heartbeat_is_rejected_with_its_name() {
     let mut message = samples::heartbeat(1).to_message();
     message.cron = "61 * * * *".to_owned();
-    let refused = Heartbeat::from_message(message).unwrap_err().to_string();
-    assert!(
-        refused.starts_with("heartbeat `heartbeat 1`: "),
-        "{refused}"
-    );
-    assert!(refused.contains("61 * * * *"), "{refused}");
+    let error = Heartbeat::from_message(message).unwrap_err().to_string();
+    assert!(error.starts_with("heartbeat `heartbeat 1`: "), "{error}");
+    assert!(error.contains("61 * * * *"), "{error}");
 }
 
 #[test]
@@ -298,8 +295,8 @@ fn a_plain_ping_takes_few_bytes() {
 fn a_record_of_an_unsupported_version_is_rejected() {
     let mut bytes = record::encode(&samples::audit(1));
     bytes[0] = 2;
-    let refused = record::decode::<AuditEntry>(&bytes).unwrap_err();
-    assert_eq!(refused.to_string(), "unsupported record version 2");
+    let error = record::decode::<AuditEntry>(&bytes).unwrap_err();
+    assert_eq!(error.to_string(), "unsupported record version 2");
 }
 
 #[test]

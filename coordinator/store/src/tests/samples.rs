@@ -83,7 +83,7 @@ fn annotations() -> AnnotationsDraft {
     }
 }
 
-/// A monitor with everything that a record may carry.
+/// A monitor with its optional fields set.
 pub(crate) fn monitor(n: u64) -> Monitor {
     let draft = MonitorDraft {
         name: Some(format!("monitor {n}")),
@@ -123,7 +123,7 @@ pub(super) fn reason() -> Reason {
     Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable").with_status(503)
 }
 
-/// An incident with every part set; `size` is that of a note in it.
+/// An incident with every field set. `size` is the length of its note in bytes.
 pub(super) fn incident(n: u64, size: usize) -> Incident {
     let agent = AgentEvidence {
         agent: agent_id(1),
@@ -290,7 +290,8 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
     }
 }
 
-/// A heartbeat with everything that a record may carry; every other one has a period.
+/// A heartbeat with its optional fields set. It has a period if `n` is even, otherwise a cron
+/// schedule.
 pub(super) fn heartbeat(n: u64) -> Heartbeat {
     let is_period = n.is_multiple_of(2);
     let draft = HeartbeatDraft {
@@ -392,7 +393,8 @@ pub(super) fn heartbeat_durable(n: u64, open: Option<Incident>) -> heartbeat::Du
     }
 }
 
-/// A heartbeat's ping with everything that it may carry: number `seq` of all, `n` of its own.
+/// A ping with the global number `seq` and the per-heartbeat number `n`. Its optional fields vary
+/// with `seq`.
 pub(super) fn ping(heartbeat: u64, seq: u64, n: u64) -> Ping {
     let signals = [Signal::Success, Signal::Start, Signal::Exit(7), Signal::Log];
     let methods = [Method::Get, Method::Head, Method::Post, Method::Put];
@@ -638,7 +640,7 @@ pub(super) fn api_token(n: u64) -> ApiTokenRecord {
     }
 }
 
-/// A plain Up of a monitor in a slot.
+/// A minimal `Up` result of a scheduled check.
 pub(crate) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
     RegionResult {
         region: region(agent),
@@ -663,7 +665,7 @@ pub(crate) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
     }
 }
 
-/// A failure with all that a result may carry.
+/// A `Down` result of an on-demand check, with a complete observation.
 pub(super) fn down(monitor: u64, agent: u64, started: Time) -> RegionResult {
     let mut failed = up(monitor, agent, started);
     failed.result.run = Run::Asked {

@@ -19,8 +19,8 @@ const TOKENS: [&str; 3] = [
 
 #[tokio::test]
 async fn ping_tokens_are_never_stored_in_plaintext() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, opened) = open_folder(folder.path()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (data, opened) = open_folder(directory.path()).await;
     let stores = opened.unwrap().stores;
     let key = SecretKey::from_bytes(&[5; 32]);
     let sealed = |token: &str| (Sha256::digest(token).into(), key.seal(token.as_bytes()));
@@ -53,18 +53,18 @@ async fn ping_tokens_are_never_stored_in_plaintext() {
     stores.history.append_pings(pings, vec![]).await.unwrap();
     let state = stores.state.load().await.unwrap();
     assert_eq!(state.heartbeats[&heartbeat.id], heartbeat);
-    for (kept, token) in state.heartbeats[&heartbeat.id].tokens.iter().zip(TOKENS) {
-        assert_eq!(*key.unseal_text(&kept.sealed).unwrap(), token);
+    for (stored, token) in state.heartbeats[&heartbeat.id].tokens.iter().zip(TOKENS) {
+        assert_eq!(*key.unseal_text(&stored.sealed).unwrap(), token);
     }
-    let kept = state.ping_key.unwrap();
-    assert_eq!(*key.unseal_text(&kept.sealed).unwrap(), TOKENS[2]);
+    let stored = state.ping_key.unwrap();
+    assert_eq!(*key.unseal_text(&stored.sealed).unwrap(), TOKENS[2]);
 
     let backup = backup::of(&stores.state, "1", Time::EPOCH).await.unwrap();
-    fs::write(folder.path().join("backup"), backup).unwrap();
+    fs::write(directory.path().join("backup"), backup).unwrap();
     stores.close().await.unwrap();
     drop(data);
     let mut files = Vec::new();
-    files_below(folder.path(), &mut files);
+    files_below(directory.path(), &mut files);
     assert!(files.len() > 3, "{files:?}");
     for file in files {
         let bytes = fs::read(&file).unwrap();

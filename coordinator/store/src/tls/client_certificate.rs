@@ -63,8 +63,8 @@ mod tests {
     use super::*;
 
     fn made() -> (String, String) {
-        let made = rcgen::generate_simple_self_signed(["check".to_owned()]).unwrap();
-        (made.cert.pem(), made.signing_key.serialize_pem())
+        let generated = rcgen::generate_simple_self_signed(["check".to_owned()]).unwrap();
+        (generated.cert.pem(), generated.signing_key.serialize_pem())
     }
 
     #[test]
@@ -75,7 +75,7 @@ mod tests {
             key: key.into(),
         };
         assert_eq!(check(&with(key)), Ok(()));
-        let wrong = check(&with(other)).unwrap_err();
-        assert_eq!(wrong, "the key does not match the certificate");
+        let error = check(&with(other)).unwrap_err();
+        assert_eq!(error, "the key does not match the certificate");
     }
 }

@@ -225,43 +225,43 @@ mod tests {
         Certificate::new(vec![made.cert.der().clone()], key).unwrap()
     }
 
-    fn is_own(shown: &ServerTls, name: Option<&str>) -> bool {
-        let chosen = shown.choose(name).unwrap();
-        Arc::ptr_eq(&chosen.0, &shown.0.built_in.as_ref().unwrap().0)
+    fn is_own(tls: &ServerTls, name: Option<&str>) -> bool {
+        let chosen = tls.choose(name).unwrap();
+        Arc::ptr_eq(&chosen.0, &tls.0.built_in.as_ref().unwrap().0)
     }
 
     #[test]
     fn sni_selects_between_the_custom_and_the_built_in_certificate() {
-        let shown = ServerTls::new(
+        let tls = ServerTls::new(
             Some(certificate("localhost")),
             Some(certificate("*.example.org")),
         );
-        assert!(!is_own(&shown, Some("mon.example.org")));
-        assert!(is_own(&shown, Some("coordinator")));
-        assert!(is_own(&shown, Some("localhost")));
-        assert!(is_own(&shown, None), "by address");
-        shown.change(Some(certificate("coordinator")));
-        assert!(!is_own(&shown, Some("coordinator")));
-        shown.change(None);
-        assert!(is_own(&shown, Some("coordinator")));
+        assert!(!is_own(&tls, Some("mon.example.org")));
+        assert!(is_own(&tls, Some("coordinator")));
+        assert!(is_own(&tls, Some("localhost")));
+        assert!(is_own(&tls, None), "by address");
+        tls.change(Some(certificate("coordinator")));
+        assert!(!is_own(&tls, Some("coordinator")));
+        tls.change(None);
+        assert!(is_own(&tls, Some("coordinator")));
     }
 
     #[test]
     fn the_error_for_a_mismatched_pair_lists_both_files() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let [cert, key, other] =
-            ["cert.pem", "key.pem", "other.pem"].map(|f| folder.path().join(f));
+            ["cert.pem", "key.pem", "other.pem"].map(|f| directory.path().join(f));
         let (a, b) = (made("a.example"), made("b.example"));
         std::fs::write(&cert, a.cert.pem()).unwrap();
         std::fs::write(&key, a.signing_key.serialize_pem()).unwrap();
         std::fs::write(&other, b.signing_key.serialize_pem()).unwrap();
         Certificate::read(&cert, &key).unwrap();
-        let misfit = Certificate::read(&cert, &other).unwrap_err();
+        let mismatch = Certificate::read(&cert, &other).unwrap_err();
         assert!(
-            matches!(misfit, CertificateError::Misfit { .. }),
-            "{misfit}"
+            matches!(mismatch, CertificateError::Misfit { .. }),
+            "{mismatch}"
         );
-        assert!(misfit.to_string().contains("other.pem"), "{misfit}");
+        assert!(mismatch.to_string().contains("other.pem"), "{mismatch}");
         assert!(Certificate::read(&cert, &cert).unwrap_err().is_of_key());
         assert!(!Certificate::read(&key, &key).unwrap_err().is_of_key());
     }

@@ -1,6 +1,6 @@
 use super::*;
 
-/// A machine with a route to `to` alone.
+/// A routing table with routes to `reachable` only, and optionally a public route.
 #[derive(Default)]
 struct Only {
     to: Vec<IpAddr>,

@@ -69,7 +69,7 @@ async fn a_body_in_an_unknown_encoding_is_not_searched() {
         let hint = checked.observation.unwrap().hint;
         assert!(hint.contains("Accept-Encoding: gzip,deflate"), "{hint}");
     }
-    // Nobody asks what it says.
+    // Without body assertions, the encoding does not matter.
     let latency = HttpDraft {
         degraded_latency: Some(vec![AMPLE / 2]),
         ..HttpDraft::default()
@@ -84,14 +84,14 @@ async fn bodies_are_read_in_their_charset() {
     let latin1 = ["content-type: text/html; charset=ISO-8859-1"];
     let (page, _) = answer(response("200 OK", &latin1, b"<p>St\xf6rung im Caf\xe9</p>"));
     let url = format!("http://{page}/");
-    for there in ["Störung", "Sto\u{308}rung", "Café"] {
-        assert_eq!(check(&url, contains(there)).await.outcome, Outcome::Up);
-        let not_there = HttpDraft {
-            not_contains: list(&[there]),
+    for text in ["Störung", "Sto\u{308}rung", "Café"] {
+        assert_eq!(check(&url, contains(text)).await.outcome, Outcome::Up);
+        let negated = HttpDraft {
+            not_contains: list(&[text]),
             ..HttpDraft::default()
         };
-        let checked = check(&url, not_there).await;
-        assert_eq!(down(&checked).0, ReasonCode::HttpBody, "{there}");
+        let checked = check(&url, negated).await;
+        assert_eq!(down(&checked).0, ReasonCode::HttpBody, "{text}");
         let excerpt = checked.observation.unwrap().body_excerpt;
         assert_eq!(excerpt, "<p>Störung im Café</p>");
     }

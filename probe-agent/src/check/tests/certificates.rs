@@ -19,7 +19,7 @@ use super::secure::{Issuer, authority, check_tls, config, identity, insecure, se
 use super::support::*;
 use crate::probe::Probe;
 
-/// A self-signed certificate as `openssl req -x509` makes it: for a server, yet an authority's.
+/// A self-signed server certificate with the CA flag set, as `openssl req -x509` creates.
 fn self_signed(name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issuer {
     let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -72,7 +72,7 @@ async fn a_directly_trusted_certificate_must_be_current_and_match_the_host() {
         down(&checked),
         (ReasonCode::TlsExpired, "certificate expired on 2020-03-01")
     );
-    // Another certificate of the same name is not the one that is trusted.
+    // A different certificate with the same name is not trusted.
     let (address, _) = serve_tls(served(&self_signed("localhost", |_| {})));
     let trusted = self_signed("localhost", |_| {});
     let checked = check_tls(address, &trusted, HttpDraft::default()).await;
@@ -164,8 +164,8 @@ fn der(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     [&[tag, 0x82][..], &length, &content].concat()
 }
 
-/// The certificate with its inner parts changed. Its signature fits no more; a check that verifies
-/// nothing does not look at it.
+/// Rewrites the fields of a certificate. This invalidates its signature, which an insecure check
+/// ignores.
 fn rebuilt(
     certificate: &CertificateDer<'_>,
     change: impl Fn(usize, &[u8]) -> Option<Vec<u8>>,
@@ -177,13 +177,13 @@ fn rebuilt(
     der(0x30, &[&der(0x30, &inner), outer[1], outer[2]]).into()
 }
 
-/// Version 1: neither the field for the version nor extensions.
+/// Converts a certificate to X.509 version 1 by removing the version field and the extensions.
 fn version_1(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
     let is_old = |part: &[u8]| !matches!(part[0], 0xa0 | 0xa3);
     rebuilt(certificate, |_, part| is_old(part).then(|| part.to_vec()))
 }
 
-/// With an RSA key of 1024 bits.
+/// Replaces the public key with a 1024-bit RSA key.
 fn short_key(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
     const PLACE_OF_KEY: usize = 6;
     const RSA: &[u8] = &[
@@ -201,7 +201,7 @@ fn short_key(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
     })
 }
 
-/// Signs with whatever comes to mind: libraries make no signatures with short keys.
+/// Produces invalid signatures, because the crypto libraries do not sign with short keys.
 #[derive(Debug)]
 struct Scribble(SignatureScheme);
 
@@ -251,26 +251,26 @@ async fn an_insecure_check_accepts_version_1_certificates_and_short_keys() {
     let root = authority();
     let (certificate, key) = identity(&root, "localhost", |_| {});
     let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
-    let scribble = Arc::new(Scribble(SignatureScheme::RSA_PSS_SHA256));
+    let signer = Arc::new(Scribble(SignatureScheme::RSA_PSS_SHA256));
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         let old = serving(version_1(&certificate), Arc::clone(&key), version);
         let short = serving(
             short_key(&certificate),
-            Arc::<Scribble>::clone(&scribble),
+            Arc::<Scribble>::clone(&signer),
             version,
         );
-        for (config, said) in [(old, "outdated version"), (short, "1024 bits")] {
+        for (config, expected) in [(old, "outdated version"), (short, "1024 bits")] {
             let (address, _) = serve_tls(config);
             let checked = check_tls(address, &root, insecure()).await;
             assert_eq!(
                 checked.outcome,
                 Outcome::Up,
-                "{said} {version:?}: {checked:?}"
+                "{expected} {version:?}: {checked:?}"
             );
             let checked = check_tls(address, &root, HttpDraft::default()).await;
             let (code, text) = down(&checked);
             assert_eq!(code, ReasonCode::TlsUntrusted);
-            assert!(text.contains(said), "{text}");
+            assert!(text.contains(expected), "{text}");
         }
     }
 }
@@ -333,9 +333,10 @@ async fn a_required_client_certificate_is_reported() {
 
 #[tokio::test]
 async fn outdated_tls_support_is_reported() {
-    /// What a server says that knows no version or cipher in common: a fatal alert.
+    /// A fatal TLS alert without its description byte, as sent when there is no common version or
+    /// cipher.
     const ALERT: [u8; 6] = [21, 3, 1, 0, 2, 2];
-    for (alert, said) in [(70, "1.1 or older"), (40, "outdated ciphers")] {
+    for (alert, expected) in [(70, "1.1 or older"), (40, "outdated ciphers")] {
         let address = serve(move |mut stream| {
             let _ = stream.read(&mut [0; 4096]);
             let _ = stream.write_all(&[&ALERT[..], &[alert]].concat());
@@ -344,7 +345,7 @@ async fn outdated_tls_support_is_reported() {
         let checked = check(&format!("https://{address}/"), HttpDraft::default()).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::TlsHandshake);
-        assert!(text.contains(said), "{text}");
+        assert!(text.contains(expected), "{text}");
         assert!(checked.observation.unwrap().hint.contains("TLS 1.2 or 1.3"));
     }
 }

@@ -19,20 +19,21 @@ use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::{Checked, Probe};
 
-/// How a question came.
+/// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Over {
     Udp,
     Tcp,
 }
 
-/// A name server on a port of loopback, over both transports: what `say` gives are its messages.
+/// Starts a loopback name server on UDP and TCP. The callback returns the messages to send for each
+/// query.
 pub(super) fn name_server(
     say: impl Fn(&Message, Over) -> Vec<Vec<u8>> + Send + Sync + 'static,
 ) -> SocketAddr {
     let (udp, tcp) = loop {
         let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
-        // Another process may have the port for connections.
+        // Another process may be using the TCP port.
         if let Ok(tcp) = TcpListener::bind(udp.local_addr().unwrap()) {
             break (udp, tcp);
         }
@@ -66,7 +67,7 @@ pub(super) fn name_server(
     address
 }
 
-/// The answer with these records.
+/// Encodes a response with these records.
 pub(super) fn answer(question: &Message, code: ResponseCode, data: &[RData]) -> Vec<u8> {
     let mut answer = question.clone().into_response();
     answer.metadata.response_code = code;
@@ -81,7 +82,7 @@ fn address(last: u8) -> RData {
     RData::A(A(Ipv4Addr::new(192, 0, 2, last)))
 }
 
-/// Marks an answer as cut (RFC 1035, section 4.1.1), and cuts it in the middle of a record.
+/// Sets the TC flag of a response (RFC 1035, section 4.1.1) and truncates it within a record.
 fn cut(mut answer: Vec<u8>) -> Vec<u8> {
     answer[2] |= 0b10;
     answer.truncate(answer.len() - 3);
@@ -113,7 +114,7 @@ async fn ask(server: SocketAddr) -> Checked {
     checker().check(&spec(at(server), AMPLE), AMPLE).await
 }
 
-/// A checker whose system names this server and no other.
+/// A checker whose system resolver uses only this server.
 fn with_system_server(server: SocketAddr, addresses: AddressPolicy) -> Checker {
     Checker {
         resolver: resolver_of(server, AMPLE).into(),
@@ -127,11 +128,11 @@ async fn a_truncated_response_is_fetched_over_tcp() {
     let texts: Vec<RData> = (0..20)
         .map(|n| RData::TXT(TXT::new(vec![format!("{n} {long}")])))
         .collect();
-    let server = name_server(move |question, over| {
-        let whole = answer(question, ResponseCode::NoError, &texts);
-        vec![match over {
+    let server = name_server(move |question, transport| {
+        let complete = answer(question, ResponseCode::NoError, &texts);
+        vec![match transport {
             Over::Udp => cut(answer(question, ResponseCode::NoError, &texts[..1])),
-            Over::Tcp => whole,
+            Over::Tcp => complete,
         }]
     });
     let draft = DnsDraft {
@@ -148,7 +149,7 @@ async fn a_truncated_response_is_fetched_over_tcp() {
 async fn a_malformed_response_is_a_server_failure() {
     let server = name_server(|question, _| {
         let mut answer = answer(question, ResponseCode::NoError, &[address(1)]);
-        // The address has one byte less than its length says.
+        // The address is one byte shorter than its declared length.
         answer.pop();
         vec![answer]
     });
@@ -156,7 +157,7 @@ async fn a_malformed_response_is_a_server_failure() {
     let text = format!("{server} sent a malformed DNS response");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
 
-    let server = name_server(|question, over| match over {
+    let server = name_server(|question, transport| match transport {
         Over::Udp => vec![cut(answer(question, ResponseCode::NoError, &[address(1)]))],
         Over::Tcp => vec![],
     });
@@ -189,9 +190,9 @@ async fn responses_to_other_queries_are_ignored() {
 
 #[tokio::test]
 async fn a_lost_query_is_resent() {
-    let asked = AtomicUsize::new(0);
+    let queries = AtomicUsize::new(0);
     let server = name_server(
-        move |question, _| match asked.fetch_add(1, Ordering::Relaxed) {
+        move |question, _| match queries.fetch_add(1, Ordering::Relaxed) {
             0 => vec![],
             _ => vec![answer(question, ResponseCode::NoError, &[address(1)])],
         },
@@ -217,14 +218,14 @@ async fn a_server_that_rejects_edns_is_queried_without_it() {
 async fn a_timeout_is_down_for_a_specified_server_and_inconclusive_for_the_system_resolver() {
     const TIMEOUT: Duration = Duration::from_millis(300);
     let silent = || name_server(|_, _| vec![]);
-    let named = checker().check(&spec(at(silent()), TIMEOUT), TIMEOUT).await;
-    assert_eq!(down(&named).0, ReasonCode::Timeout);
+    let specified = checker().check(&spec(at(silent()), TIMEOUT), TIMEOUT).await;
+    assert_eq!(down(&specified).0, ReasonCode::Timeout);
 
     let checker = with_system_server(silent(), AddressPolicy::local());
-    let systems = checker
+    let system = checker
         .check(&spec(DnsDraft::default(), TIMEOUT), TIMEOUT)
         .await;
-    let (code, text) = ours(&systems);
+    let (code, text) = ours(&system);
     assert_eq!(code, ReasonCode::AgentResolver);
     assert!(
         text.starts_with("the agent's DNS resolver did not respond: timeout after 300ms"),
@@ -236,7 +237,7 @@ async fn a_timeout_is_down_for_a_specified_server_and_inconclusive_for_the_syste
 async fn a_closed_port_is_down() {
     let [closed, other] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
     let address = closed.local_addr().unwrap();
-    // It keeps the port, and takes nothing but what the other one sends.
+    // A connected socket keeps the port reserved but rejects datagrams from other peers.
     closed.connect(other.local_addr().unwrap()).unwrap();
     let checked = ask(address).await;
     assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
@@ -244,21 +245,21 @@ async fn a_closed_port_is_down() {
 
 #[tokio::test]
 async fn the_address_policy_applies_only_to_a_specified_server() {
-    let asked = Arc::new(Mutex::new(0));
-    let counted = Arc::clone(&asked);
+    let queries = Arc::new(Mutex::new(0));
+    let counted = Arc::clone(&queries);
     let server = name_server(move |question, _| {
         *counted.lock().unwrap() += 1;
         vec![answer(question, ResponseCode::NoError, &[address(1)])]
     });
     let checker = with_system_server(server, AddressPolicy::default());
-    let named = checker.check(&spec(at(server), AMPLE), AMPLE).await;
-    assert_eq!(ours(&named).0, ReasonCode::AddressDenied);
-    assert_eq!(*asked.lock().unwrap(), 0);
-    let systems = checker
+    let specified = checker.check(&spec(at(server), AMPLE), AMPLE).await;
+    assert_eq!(ours(&specified).0, ReasonCode::AddressDenied);
+    assert_eq!(*queries.lock().unwrap(), 0);
+    let system = checker
         .check(&spec(DnsDraft::default(), AMPLE), AMPLE)
         .await;
-    assert_eq!(systems.outcome, Outcome::Up);
-    assert_eq!(*asked.lock().unwrap(), 1);
+    assert_eq!(system.outcome, Outcome::Up);
+    assert_eq!(*queries.lock().unwrap(), 1);
 }
 
 /// A server whose response has these CNAME records, each as owner and target.
@@ -308,8 +309,8 @@ async fn a_cname_without_the_requested_record_is_reported() {
     ] {
         let checked = ask(aliasing(rcode, aliases)).await;
         assert_eq!(down(&checked), (code, text));
-        let given = checked.observation.unwrap().hint;
-        assert!(given.contains(hint), "{given}");
+        let actual = checked.observation.unwrap().hint;
+        assert!(actual.contains(hint), "{actual}");
     }
     let as_hinted = DnsDraft {
         record: Some("CNAME".to_owned()),

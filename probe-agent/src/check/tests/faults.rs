@@ -25,10 +25,10 @@ const SHORT: Duration = Duration::from_secs(2);
 
 #[tokio::test]
 async fn a_closed_port_is_reported_as_refused() {
-    // Bound, so that nobody else gets the port; nobody listens.
-    let taken = TcpSocket::new_v4().unwrap();
-    taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = taken.local_addr().unwrap();
+    // Bind without listening, which reserves the port.
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = reserved.local_addr().unwrap();
     let checked = get(address).await;
     assert_eq!(
         down(&checked),
@@ -115,7 +115,7 @@ async fn a_stalled_body_times_out_in_the_transfer_phase_with_the_status() {
     }
 }
 
-/// A radio station: the head at once, and a body without end.
+/// Starts a server that sends its headers immediately, then an endless body. Returns its URL.
 fn endless(status: &'static str) -> String {
     let address = serve(move |mut stream| {
         read_request(&mut stream);
@@ -157,9 +157,9 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
         assert!(excerpt.starts_with("still here\n"), "{excerpt}");
         assert!(took < AMPLE / 2, "{took:?}");
     }
-    let cut = "HTTP/1.1 500 No\r\ncontent-length: 10\r\n\r\nabc";
+    let truncated = "HTTP/1.1 500 No\r\ncontent-length: 10\r\n\r\nabc";
     let undecodable = "HTTP/1.1 500 No\r\ncontent-encoding: gzip\r\n\r\nabc";
-    for broken in [cut, undecodable] {
+    for broken in [truncated, undecodable] {
         let (address, _) = answer(broken);
         assert_eq!(down(&get(address).await).0, ReasonCode::HttpStatus);
     }
@@ -170,8 +170,8 @@ async fn a_body_without_assertions_need_not_be_decodable() {
     let mislabelled = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\n\r\nplain";
     let (address, _) = answer(mislabelled);
     assert_eq!(get(address).await.outcome, Outcome::Up);
-    let cut = "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc";
-    let (address, _) = answer(cut);
+    let truncated = "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc";
+    let (address, _) = answer(truncated);
     assert_eq!(down(&get(address).await).0, ReasonCode::HttpProtocol);
 }
 
@@ -219,16 +219,16 @@ async fn a_check_is_inconclusive_if_the_agent_stalled() {
         read_request(&mut stream);
         std::thread::sleep(Duration::from_millis(300));
     });
-    let answers = answer_by(|_| {
+    let responds = answer_by(|_| {
         std::thread::sleep(Duration::from_millis(300));
         response("503 No", &[], b"")
     });
     for (address, timeout) in [
         (hangs_up, AMPLE),
-        (answers.0, AMPLE),
-        (answers.0, Duration::from_millis(400)),
+        (responds.0, AMPLE),
+        (responds.0, Duration::from_millis(400)),
     ] {
-        // This thread is all that the runtime has.
+        // Block the runtime's only thread.
         let pause = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
             std::thread::sleep(Duration::from_secs(1));
@@ -323,7 +323,7 @@ async fn headers_are_read_up_to_their_limit() {
         )
     );
     let lines = |count: usize| {
-        // One line is the length.
+        // `Content-Length` counts as one line.
         let lines: Vec<String> = (1..count).map(|n| format!("x-rule-{n}: on")).collect();
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         response("200 OK", &lines, &[b'\n'; 1000])
@@ -347,7 +347,7 @@ async fn endless_headers_stop_at_the_limit() {
     for (piece, code) in [
         (&b"x: y\r\n"[..], ReasonCode::HttpHeadersTooLarge),
         (b"endless", ReasonCode::HttpHeadersTooLarge),
-        // Each is complete, and says that the answer is still to come.
+        // Each repetition is a complete interim response.
         (b"\r\nHTTP/1.1 102 Wait\r\n", ReasonCode::HttpProtocol),
     ] {
         let address = serve(move |mut stream| {

@@ -25,7 +25,7 @@ async fn ask(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
     checker().check(&spec_of(draft), timeout).await
 }
 
-/// Serves these routes for as long as the set lives.
+/// Serves the routes until `servers` is dropped.
 async fn server(routes: Routes, servers: &mut JoinSet<()>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -54,7 +54,7 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
         assert!(phases.transfer.is_some() && checked.took.is_some());
     }
     let without = server(Routes::default(), &mut servers).await;
-    for (address, service, said, hint) in [
+    for (address, service, expected, hint) in [
         (
             address,
             "shop.v1.Stock",
@@ -72,13 +72,13 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
         let checked = ask(address, service, AMPLE).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::GrpcStatus, "{text}");
-        assert!(text.contains(said), "{text}");
+        assert!(text.contains(expected), "{text}");
         let seen = checked.observation.unwrap();
         assert!(seen.hint.contains(hint), "{}", seen.hint);
     }
 }
 
-/// Answers every call with this body and these trailers.
+/// Responds to every call with this body and these trailers.
 async fn answering(
     body: &'static [u8],
     trailers: &'static [(&'static str, &'static str)],
@@ -116,13 +116,13 @@ async fn malformed_responses_are_down_with_a_readable_reason() {
     let serving: &'static [u8] = Box::leak(Box::new(serving));
     let address = answering(serving, ok, &mut servers).await;
     assert_eq!(ask(address, "", AMPLE).await.outcome, Outcome::Up);
-    // The details are no Base64.
-    let odd: &[(&str, &str)] = &[
+    // The status details are not valid Base64.
+    let invalid_details: &[(&str, &str)] = &[
         ("grpc-status", "14"),
         ("grpc-message", "not%20now"),
         ("grpc-status-details-bin", "***"),
     ];
-    for (body, trailers, code, said) in [
+    for (body, trailers, code, expected) in [
         (
             &[0, 255, 255, 255, 255, 8, 1][..],
             ok,
@@ -160,7 +160,12 @@ async fn malformed_responses_are_down_with_a_readable_reason() {
             ReasonCode::HttpProtocol,
             "larger than 1024 KiB",
         ),
-        (&[][..], odd, ReasonCode::GrpcStatus, "Unavailable: not now"),
+        (
+            &[][..],
+            invalid_details,
+            ReasonCode::GrpcStatus,
+            "Unavailable: not now",
+        ),
         (
             &[][..],
             &[("grpc-status", "16"), ("grpc-message", "a+b&c=%FF")][..],
@@ -173,7 +178,7 @@ async fn malformed_responses_are_down_with_a_readable_reason() {
         let checked = ask(address, "", AMPLE).await;
         let (seen, text) = down(&checked);
         assert_eq!(seen, code, "{text}");
-        assert!(text.contains(said), "{text}");
+        assert!(text.contains(expected), "{text}");
     }
 }
 
@@ -185,7 +190,7 @@ async fn non_grpc_servers_are_recognized() {
         let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n");
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    // Settings, then a frame that claims to have 16 MiB.
+    // A SETTINGS frame, then a frame with a declared length of 16 MiB.
     let false_length = serve(|mut stream| {
         let _ = stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0]);
         let _ = stream.write_all(&[255, 255, 255, 0, 0, 0, 0, 0, 1]);

@@ -24,15 +24,15 @@ async fn redirects_are_followed_and_shown_without_query_values() {
     let checked = check(&format!("http://{address}/"), HttpDraft::default()).await;
     let reason = format!("503 Service Unavailable (redirected to http://{address}/b, hop 2)");
     assert_eq!(down(&checked), (ReasonCode::HttpStatus, reason.as_str()));
-    let seen = checked.observation.unwrap();
+    let observation = checked.observation.unwrap();
     assert_eq!(
-        seen.redirects,
+        observation.redirects,
         [
             format!("http://{address}/a?token=…"),
             format!("http://{address}/b")
         ]
     );
-    assert_eq!(seen.body_excerpt, "here");
+    assert_eq!(observation.body_excerpt, "here");
     assert_eq!(requests.iter().take(3).count(), 3);
 }
 
@@ -76,9 +76,9 @@ async fn a_redirect_loop_ends_at_the_limit() {
 
 #[tokio::test]
 async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
-    let (other, there) = answer_by(|_| response("302 Found", &["location: /end"], b""));
+    let (other, other_requests) = answer_by(|_| response("302 Found", &["location: /end"], b""));
     let elsewhere = format!("location: http://{other}/");
-    let (address, here) = answer_by(move |request| {
+    let (address, origin_requests) = answer_by(move |request| {
         let cookies = header_of(request, "cookie").unwrap_or_default();
         match request.split(' ').nth(1).unwrap() {
             "/" if cookies.contains("seen=1") => response("302 Found", &[&elsewhere], b""),
@@ -97,12 +97,15 @@ async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
     };
     check(&format!("http://{address}/"), http).await;
     let cookies = |request: String| header_of(&request, "cookie").map(str::to_owned);
-    assert_eq!(cookies(here.recv().unwrap()).as_deref(), Some("own=1"));
     assert_eq!(
-        cookies(here.recv().unwrap()).as_deref(),
+        cookies(origin_requests.recv().unwrap()).as_deref(),
+        Some("own=1")
+    );
+    assert_eq!(
+        cookies(origin_requests.recv().unwrap()).as_deref(),
         Some("own=1; seen=1")
     );
-    assert_eq!(cookies(there.recv().unwrap()), None);
+    assert_eq!(cookies(other_requests.recv().unwrap()), None);
 }
 
 #[tokio::test]
@@ -190,12 +193,15 @@ async fn an_invalid_redirect_location_is_reported() {
 async fn a_redirect_to_a_denied_address_is_not_followed() {
     let (inner, requests) = answer(ok("inside"));
     let (outer, _) = answer(to(&format!("http://localhost:{}/", inner.port())));
-    let secluded = TcpListener::bind("127.0.0.2:0").unwrap();
-    secluded.set_nonblocking(true).unwrap();
-    let denied = to(&format!("http://{}/", secluded.local_addr().unwrap()));
+    let denied_listener = TcpListener::bind("127.0.0.2:0").unwrap();
+    denied_listener.set_nonblocking(true).unwrap();
+    let denied = to(&format!(
+        "http://{}/",
+        denied_listener.local_addr().unwrap()
+    ));
     let (other, _) = answer(denied);
-    let only = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
-    let checker = checker_of(only, Vec::new());
+    let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
+    let checker = checker_of(policy, Vec::new());
     let check = async |address| {
         let spec = spec(&format!("http://{address}/"), HttpDraft::default());
         checker.check(&spec, AMPLE).await
@@ -205,15 +211,15 @@ async fn a_redirect_to_a_denied_address_is_not_followed() {
     let checked = check(other).await;
     assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
     assert_eq!(checked.observation.unwrap().redirects.len(), 1);
-    let visitor = secluded.accept();
-    assert_eq!(visitor.unwrap_err().kind(), ErrorKind::WouldBlock);
+    let accepted = denied_listener.accept();
+    assert_eq!(accepted.unwrap_err().kind(), ErrorKind::WouldBlock);
 }
 
 #[tokio::test]
 async fn credentials_stay_at_the_origin() {
-    let (other, there) = answer(ok(""));
+    let (other, other_requests) = answer(ok(""));
     let elsewhere = format!("http://user:info@{other}/there");
-    let (address, here) = answer_by(move |request| {
+    let (address, origin_requests) = answer_by(move |request| {
         if request.starts_with("GET /here") {
             to(&elsewhere)
         } else {
@@ -227,12 +233,12 @@ async fn credentials_stay_at_the_origin() {
     };
     check(&format!("http://{address}/"), http).await;
     for _ in 0..2 {
-        let request = here.recv().unwrap();
+        let request = origin_requests.recv().unwrap();
         assert!(header_of(&request, "authorization").is_some(), "{request}");
         assert_eq!(header_of(&request, "x-api-key"), Some("hunter2"));
         assert_eq!(header_of(&request, "host"), Some("vhost.example"));
     }
-    let request = there.recv().unwrap();
+    let request = other_requests.recv().unwrap();
     assert!(
         !request.contains("hunter2") && !request.contains("uthorization"),
         "{request}"

@@ -13,7 +13,7 @@ use super::secure::{Issuer, authority, config, identity, serve_tls};
 use super::support::*;
 use crate::probe::{Checked, Probe};
 
-/// A server that takes only clients of this authority.
+/// A server configuration that requires a client certificate issued by `clients`.
 fn serving_clients_of(clients: &Issuer, root: &Issuer) -> ServerConfig {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let mut roots = RootCertStore::empty();
@@ -28,7 +28,7 @@ fn serving_clients_of(clients: &Issuer, root: &Issuer) -> ServerConfig {
         .unwrap()
 }
 
-/// A certificate of a client, and its key.
+/// A client certificate and its key, in PEM format.
 fn client_of(issuer: &Issuer) -> (String, String) {
     let key = KeyPair::generate().unwrap();
     let params = CertificateParams::new(vec!["check".to_owned()]).unwrap();
@@ -44,7 +44,7 @@ async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
     };
     let url = format!("https://localhost:{port}/");
     let spec = spec(&url, http);
-    // The second check goes by what the first has read.
+    // The second check reuses the certificates that the first one parsed.
     let first = checker.check(&spec, AMPLE).await;
     let second = checker.check(&spec, AMPLE).await;
     assert_eq!(first.outcome, second.outcome);
@@ -78,8 +78,8 @@ async fn the_client_certificate_is_sent_on_request() {
     };
     let known = check(address.port(), showing(client_of(&clients))).await;
     assert_eq!(known.outcome, Outcome::Up, "{known:?}");
-    let stranger = check(address.port(), showing(client_of(&authority()))).await;
-    assert!(stranger.outcome.is_down(), "{stranger:?}");
+    let untrusted = check(address.port(), showing(client_of(&authority()))).await;
+    assert!(untrusted.outcome.is_down(), "{untrusted:?}");
 }
 
 #[tokio::test]

@@ -27,11 +27,11 @@ async fn a_wrong_status_is_down_with_its_reason_phrase_and_a_body_excerpt() {
         down(&checked),
         (ReasonCode::HttpStatus, "503 Service Unavailable")
     );
-    let seen = checked.observation.unwrap();
-    assert_eq!(seen.status_code, Some(503));
-    assert_eq!(seen.body_excerpt, body);
-    assert_eq!(seen.address, address.to_string());
-    assert_eq!(seen.assertions, ["status 2xx: failed, got 503"]);
+    let observation = checked.observation.unwrap();
+    assert_eq!(observation.status_code, Some(503));
+    assert_eq!(observation.body_excerpt, body);
+    assert_eq!(observation.address, address.to_string());
+    assert_eq!(observation.assertions, ["status 2xx: failed, got 503"]);
 }
 
 #[tokio::test]
@@ -64,15 +64,18 @@ async fn the_request_has_the_user_agent_and_the_monitors_settings() {
         ..HttpDraft::default()
     };
     check(&format!("http://{address}/a?b=c"), http).await;
-    let own = requests.recv().unwrap();
+    let custom = requests.recv().unwrap();
     assert!(
-        own.starts_with("POST /a?b=c HTTP/1.1\r\n") && own.ends_with("\r\n\r\n{\"a\":1}"),
-        "{own}"
+        custom.starts_with("POST /a?b=c HTTP/1.1\r\n") && custom.ends_with("\r\n\r\n{\"a\":1}"),
+        "{custom}"
     );
-    assert_eq!(header_of(&own, "user-agent"), Some("mine"));
-    assert_eq!(header_of(&own, "host"), Some("other.example"));
-    assert_eq!(header_of(&own, "authorization"), Some("Basic dXNlcjpwYXNz"));
-    assert_eq!(own.to_lowercase().matches("x-many: ").count(), 2);
+    assert_eq!(header_of(&custom, "user-agent"), Some("mine"));
+    assert_eq!(header_of(&custom, "host"), Some("other.example"));
+    assert_eq!(
+        header_of(&custom, "authorization"),
+        Some("Basic dXNlcjpwYXNz")
+    );
+    assert_eq!(custom.to_lowercase().matches("x-many: ").count(), 2);
 
     let http = HttpDraft {
         bearer: Some("t0ken".into()),

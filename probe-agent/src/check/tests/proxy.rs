@@ -173,8 +173,8 @@ async fn the_address_policy_applies_to_a_literal_address_in_a_redirect() {
         proxy: Some(format!("http://{proxy}").into()),
         ..HttpDraft::default()
     };
-    let only = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
-    let checker = checker_of(only, Vec::new());
+    let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
+    let checker = checker_of(policy, Vec::new());
     let checked = checker.check(&spec("http://shop.test/", http), AMPLE).await;
     assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
     let request = requests.recv().unwrap();

@@ -22,7 +22,7 @@ fn zone(question: &Message) -> Vec<u8> {
             let address = RData::A(A(Ipv4Addr::LOCALHOST));
             (ResponseCode::NoError, vec![address])
         }
-        // Some servers deny a name that has no IPv6 address.
+        // Some servers return NXDOMAIN for a name that has no IPv6 address.
         ("db.", _) => (ResponseCode::NXDomain, vec![]),
         ("shop.test." | "empty.test.", _) => (ResponseCode::NoError, vec![]),
         ("www.test.", _) => (ResponseCode::NoError, alias("shop.test.")),
@@ -76,7 +76,7 @@ async fn only_the_custom_resolver_decides_whether_a_name_exists() {
 
 #[tokio::test]
 async fn a_resolver_that_is_silent_or_sends_garbage_is_inconclusive() {
-    let tcp_only = name_server(|question, over| match over {
+    let tcp_only = name_server(|question, transport| match transport {
         Over::Udp => vec![b"garbage".to_vec()],
         Over::Tcp => vec![zone(question)],
     });
@@ -117,13 +117,13 @@ async fn the_address_policy_applies_to_the_results() {
         resolver: Some(resolver.to_string()),
         ..HttpDraft::default()
     };
-    let secluded = TcpListener::bind("127.0.0.2:0").unwrap();
+    let denied_listener = TcpListener::bind("127.0.0.2:0").unwrap();
     let url = format!(
         "http://shop.test:{}/",
-        secluded.local_addr().unwrap().port()
+        denied_listener.local_addr().unwrap().port()
     );
-    let only = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
-    let checker = checker_of(only, Vec::new());
+    let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
+    let checker = checker_of(policy, Vec::new());
     let checked = checker.check(&spec(&url, http), AMPLE).await;
     let (code, text) = ours(&checked);
     assert_eq!(code, ReasonCode::AddressDenied);

@@ -57,7 +57,7 @@ pub(super) fn config(
     config
 }
 
-/// Serves TLS over HTTP/1.1 and counts full handshakes.
+/// Serves HTTP/1.1 over TLS and records whether each handshake was resumed.
 pub(super) fn serve_tls(config: ServerConfig) -> (SocketAddr, Arc<Mutex<Vec<bool>>>) {
     let config = Arc::new(config);
     let resumed = Arc::new(Mutex::new(Vec::new()));
@@ -124,8 +124,8 @@ async fn invalid_certificates_are_rejected_with_a_specific_reason() {
         p.not_before = date_time_ymd(2190, 1, 1);
         p.not_after = date_time_ymd(2191, 1, 1);
     });
-    let foreign = identity(&root, "other.example", |_| {});
-    let stranger = identity(&authority(), "localhost", |_| {});
+    let wrong_host = identity(&root, "other.example", |_| {});
+    let untrusted = identity(&authority(), "localhost", |_| {});
     let cases = [
         (
             expired,
@@ -138,12 +138,12 @@ async fn invalid_certificates_are_rejected_with_a_specific_reason() {
             "certificate is not valid before 2190-01-01",
         ),
         (
-            foreign,
+            wrong_host,
             ReasonCode::TlsWrongHost,
             "certificate is for other.example, not localhost",
         ),
         (
-            stranger,
+            untrusted,
             ReasonCode::TlsUntrusted,
             "certificate signature does not match the trusted CA Example Authority",
         ),
@@ -218,7 +218,7 @@ async fn http_2_is_used_if_the_server_supports_it() {
     );
 }
 
-/// Serves HTTP/2 and tells what each request said.
+/// Serves HTTP/2 and sends a summary of each request to the returned receiver.
 fn serve_h2(config: Arc<ServerConfig>) -> (SocketAddr, std::sync::mpsc::Receiver<String>) {
     use bytes::Bytes;
     use http_body_util::{BodyExt, Full};
@@ -246,7 +246,7 @@ fn serve_h2(config: Arc<ServerConfig>) -> (SocketAddr, std::sync::mpsc::Receiver
                         let value = parts.headers.get(name).map(|v| v.to_str().unwrap());
                         value.unwrap_or("-").to_owned()
                     };
-                    let said = format!(
+                    let summary = format!(
                         "{} {} own={} authorization={} connection={} body={}",
                         parts.method,
                         parts.uri,
@@ -255,7 +255,7 @@ fn serve_h2(config: Arc<ServerConfig>) -> (SocketAddr, std::sync::mpsc::Receiver
                         header("connection"),
                         String::from_utf8_lossy(&body)
                     );
-                    let _ = sender.send(said);
+                    let _ = sender.send(summary);
                     Ok::<_, hyper::Error>(http::Response::new(Full::new(Bytes::from("over h2"))))
                 }
             });
@@ -275,7 +275,7 @@ async fn nothing_of_an_http_2_check_outlives_its_timeout() {
     let address = serve(move |mut stream: TcpStream| {
         let mut tls = ServerConnection::new(Arc::clone(&config)).unwrap();
         tls.complete_io(&mut stream).unwrap();
-        // Says nothing more and waits for the other end to go.
+        // Send nothing more, and wait for the client to disconnect.
         let _ = stream.read_to_end(&mut Vec::new());
         let _ = sender.send(());
     });

@@ -39,7 +39,7 @@ async fn check_tls(address: SocketAddr, http: HttpDraft) -> Checked {
 
 #[tokio::test]
 async fn a_missing_close_notify_is_accepted_unless_the_body_is_incomplete() {
-    for (answer, whole) in [
+    for (rest, is_complete) in [
         ("\r\nhello", true),
         ("content-length: 5\r\n\r\nhello", true),
         ("content-length: 6\r\n\r\nhello", false),
@@ -54,41 +54,41 @@ async fn a_missing_close_notify_is_accepted_unless_the_body_is_incomplete() {
             let tls = ServerConnection::new(Arc::clone(&config)).unwrap();
             let mut stream = StreamOwned::new(tls, stream);
             read_request(&mut stream);
-            let _ = write!(stream, "HTTP/1.1 200 OK\r\n{answer}");
+            let _ = write!(stream, "HTTP/1.1 200 OK\r\n{rest}");
         });
         for http in [HttpDraft::default(), contains("hello"), contains("bye")] {
-            let sought = http.contains.clone().unwrap_or_default();
+            let keywords = http.contains.clone().unwrap_or_default();
             let checked = check_tls(address, http).await;
-            if !whole {
+            if !is_complete {
                 assert_eq!(
                     down(&checked),
                     (
                         ReasonCode::HttpProtocol,
                         "connection closed before the body was complete"
                     ),
-                    "{answer} {sought:?}"
+                    "{rest} {keywords:?}"
                 );
-            } else if sought == ["bye"] {
+            } else if keywords == ["bye"] {
                 assert_eq!(down(&checked).0, ReasonCode::HttpBody);
             } else {
-                assert_eq!(checked.outcome, Outcome::Up, "{answer} {sought:?}");
+                assert_eq!(checked.outcome, Outcome::Up, "{rest} {keywords:?}");
             }
         }
     }
 }
 
-/// How a server says that it wants HTTP/1.1.
+/// How a server signals `HTTP_1_1_REQUIRED`.
 #[derive(Clone, Copy, Debug)]
 enum Wish {
-    /// It resets the request.
+    /// Resets the request's stream.
     Reset,
-    /// It ends the connection, after or before the request.
+    /// Sends GOAWAY, before or after the request.
     GoAway { at_once: bool },
 }
 
-/// Speaks HTTP/2 only to say so, and HTTP/1.1 where that is offered alone. Tells the protocol of
-/// each connection.
-fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static str>) {
+/// Starts a server that rejects HTTP/2 with `HTTP_1_1_REQUIRED`, and responds over HTTP/1.1 if
+/// `serves_http1` is set. The receiver yields the protocol of each connection.
+fn serve_wish(downgrade: Wish, serves_http1: bool) -> (SocketAddr, Receiver<&'static str>) {
     let required = h2::Reason::HTTP_1_1_REQUIRED;
     let (sender, protocols) = channel();
     let config = config(&[b"h2", b"http/1.1"]);
@@ -98,8 +98,7 @@ fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static s
         .unwrap();
     let address = serve(move |stream| {
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::clone(&config));
-        // Keeps the connection open while what was said is read: closing with unread bytes
-        // resets it.
+        // Keeps the connection open to drain it: closing with unread bytes would reset it.
         let mut rest = stream.try_clone().unwrap();
         runtime.block_on(async {
             stream.set_nonblocking(true).unwrap();
@@ -108,7 +107,7 @@ fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static s
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
                 sender.send("http/1.1").unwrap();
                 let _ = stream.read(&mut [0; 4096]).await;
-                if ever_serves {
+                if serves_http1 {
                     let _ = stream.write_all(&ok("at last")).await;
                 }
                 let _ = stream.shutdown().await;
@@ -116,11 +115,11 @@ fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static s
             }
             sender.send("h2").unwrap();
             let mut connection = h2::server::handshake(stream).await.unwrap();
-            if let Wish::GoAway { at_once: true } = wish {
+            if let Wish::GoAway { at_once: true } = downgrade {
                 connection.abrupt_shutdown(required);
             }
             while let Some(Ok((_, mut respond))) = connection.accept().await {
-                match wish {
+                match downgrade {
                     Wish::Reset => respond.send_reset(required),
                     Wish::GoAway { .. } => connection.abrupt_shutdown(required),
                 }
@@ -134,20 +133,20 @@ fn serve_wish(wish: Wish, ever_serves: bool) -> (SocketAddr, Receiver<&'static s
 
 #[tokio::test]
 async fn a_request_is_retried_once_if_the_server_requires_http_1_1() {
-    for wish in [
+    for downgrade in [
         Wish::Reset,
         Wish::GoAway { at_once: false },
         Wish::GoAway { at_once: true },
     ] {
-        let (address, protocols) = serve_wish(wish, true);
+        let (address, protocols) = serve_wish(downgrade, true);
         let checked = check_tls(address, contains("at last")).await;
-        assert_eq!(checked.outcome, Outcome::Up, "{wish:?}: {checked:?}");
-        let spoken: Vec<_> = protocols.try_iter().collect();
-        assert_eq!(spoken, ["h2", "http/1.1"], "{wish:?}");
+        assert_eq!(checked.outcome, Outcome::Up, "{downgrade:?}: {checked:?}");
+        let negotiated: Vec<_> = protocols.try_iter().collect();
+        assert_eq!(negotiated, ["h2", "http/1.1"], "{downgrade:?}");
 
-        let (address, protocols) = serve_wish(wish, false);
+        let (address, protocols) = serve_wish(downgrade, false);
         let checked = check_tls(address, HttpDraft::default()).await;
-        assert_eq!(down(&checked).0, ReasonCode::HttpProtocol, "{wish:?}");
-        assert_eq!(protocols.try_iter().count(), 2, "{wish:?}");
+        assert_eq!(down(&checked).0, ReasonCode::HttpProtocol, "{downgrade:?}");
+        assert_eq!(protocols.try_iter().count(), 2, "{downgrade:?}");
     }
 }

@@ -14,7 +14,7 @@ use vigilmon_model::schedule::CheckSpec;
 use crate::check::{Checker, Options, TimeLimits};
 use crate::probe::{Checked, Probe};
 
-/// Serves every connection by `handle`, one after the other, for as long as the tests run.
+/// Passes each connection to `handle`, sequentially, until the test process exits.
 pub(in crate::check) fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -26,20 +26,20 @@ pub(in crate::check) fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> So
     address
 }
 
-/// Answers every request with the same bytes; the receiver has the requests.
+/// Responds to every request with the same bytes. The receiver yields the requests.
 pub(in crate::check) fn answer(response: impl Into<Vec<u8>>) -> (SocketAddr, Receiver<String>) {
     let response = response.into();
     answer_by(move |_| response.clone())
 }
 
-/// Answers every request by `respond`.
+/// Responds to every request with the result of `respond`.
 pub(in crate::check) fn answer_by(
     respond: impl Fn(&str) -> Vec<u8> + Send + 'static,
 ) -> (SocketAddr, Receiver<String>) {
     let (sender, requests) = channel();
     let address = serve(move |mut stream| {
         let request = read_request(&mut stream);
-        // A client that has seen enough may be gone.
+        // The client may already have disconnected.
         let _ = stream.write_all(&respond(&request));
         let _ = sender.send(request);
     });
@@ -83,7 +83,7 @@ pub(in crate::check) fn ok(body: &str) -> Vec<u8> {
     response("200 OK", &[], body.as_bytes())
 }
 
-/// What is checked: `http` with this URL.
+/// An HTTP check of this URL.
 pub(in crate::check) fn spec(url: &str, http: HttpDraft) -> CheckSpec {
     spec_of(HttpDraft {
         url: Some(url.to_owned()),
@@ -91,7 +91,7 @@ pub(in crate::check) fn spec(url: &str, http: HttpDraft) -> CheckSpec {
     })
 }
 
-/// What is checked, of any kind.
+/// A check of any type.
 pub(in crate::check) fn spec_of(kind: impl Into<KindDraft>) -> CheckSpec {
     let draft = MonitorDraft {
         name: Some("api".into()),
@@ -108,7 +108,7 @@ pub(in crate::check) fn spec_of(kind: impl Into<KindDraft>) -> CheckSpec {
     }
 }
 
-/// A checker that may reach this machine.
+/// A checker that may connect to loopback addresses.
 pub(in crate::check) fn checker() -> Checker {
     checker_of(AddressPolicy::local(), Vec::new())
 }
@@ -123,7 +123,7 @@ pub(in crate::check) fn checker_of(
         addresses,
         extra_roots,
     };
-    // Neither this process nor a server's thread may get a processor for a while.
+    // On a busy machine, the check or a server thread may not be scheduled for a while.
     let bounds = TimeLimits {
         stall_threshold: AMPLE,
         drain_timeout: AMPLE / 8,
@@ -134,7 +134,7 @@ pub(in crate::check) fn checker_of(
     }
 }
 
-/// Longer than any of these checks takes that is to end by itself.
+/// The timeout for checks that are not expected to time out.
 pub(in crate::check) const AMPLE: Duration = Duration::from_secs(20);
 
 pub(in crate::check) async fn check(url: &str, http: HttpDraft) -> Checked {
@@ -161,7 +161,7 @@ pub(in crate::check) fn ours(checked: &Checked) -> (ReasonCode, &str) {
     (reason.code, &reason.text)
 }
 
-/// Demands that the body has a text.
+/// A draft with the assertion that the body contains `text`.
 pub(in crate::check) fn contains(text: &str) -> HttpDraft {
     HttpDraft {
         contains: list(&[text]),

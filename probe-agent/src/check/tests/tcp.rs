@@ -13,7 +13,7 @@ use super::secure::{authority, config, identity};
 use super::support::*;
 use crate::probe::{Checked, Probe};
 
-/// Long enough for a server on this machine to answer, and to be waited for.
+/// Long enough for a local server to respond, and short enough to let it expire in a test.
 const SHORT: Duration = Duration::from_millis(700);
 
 fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
@@ -37,7 +37,7 @@ async fn a_connection_is_enough_and_ends_without_a_reset() {
         let mut byte = [0];
         stream.write_all(b"5.7.44-server greets").unwrap();
         let stopped = stream.read(&mut byte).unwrap();
-        // What is still under way when the client has said all.
+        // Data that is sent after the client has closed its write side.
         stream.write_all(b"bye").unwrap();
         stream.shutdown(Shutdown::Write).unwrap();
         let closed = stream.read(&mut byte).map_err(|error| error.kind());
@@ -53,14 +53,14 @@ async fn a_connection_is_enough_and_ends_without_a_reset() {
 #[tokio::test]
 async fn expected_text_is_found_across_packet_boundaries() {
     let address = serve(|mut stream| {
-        let mut asked = [0; 6];
-        stream.read_exact(&mut asked).unwrap();
-        assert_eq!(&asked, b"PING\r\n");
+        let mut request = [0; 6];
+        stream.read_exact(&mut request).unwrap();
+        assert_eq!(&request, b"PING\r\n");
         for piece in [&b"+P"[..], b"ON", b"G\r\n"] {
             stream.write_all(piece).unwrap();
             std::thread::sleep(Duration::from_millis(20));
         }
-        let _ = stream.read(&mut asked);
+        let _ = stream.read(&mut request);
     });
     let checked = ask(expecting(address, r"PING\r\n", r"+PONG\r\n"), AMPLE).await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
@@ -76,14 +76,14 @@ async fn a_response_without_the_expected_text_is_down_and_quoted() {
     let checked = ask(expecting(busy, "", "220 "), AMPLE).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
-    let said =
+    let expected =
         r"`220 ` not found before the connection closed; received `421 Too many connections\r\n`";
-    assert_eq!(text, said);
+    assert_eq!(text, expected);
     let seen = checked.observation.unwrap();
     assert_eq!(seen.body_excerpt, "421 Too many connections\r\n");
 
-    let mute = serve(drop);
-    let checked = ask(expecting(mute, "", "220 "), AMPLE).await;
+    let closing = serve(drop);
+    let checked = ask(expecting(closing, "", "220 "), AMPLE).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
     assert!(text.contains("without a response"), "{text}");
@@ -100,7 +100,7 @@ async fn servers_that_never_send_the_expected_text_are_down_within_the_timeout()
         }
     });
     let endless = serve(|mut stream| while stream.write_all(&[b'a'; 4096]).is_ok() {});
-    for (address, timeout, code, said) in [
+    for (address, timeout, code, expected) in [
         (silent, SHORT, ReasonCode::Timeout, "first byte"),
         (slow, SHORT, ReasonCode::TcpExpect, "within 700ms"),
         (endless, AMPLE, ReasonCode::TcpExpect, "first 64 KiB"),
@@ -108,9 +108,9 @@ async fn servers_that_never_send_the_expected_text_are_down_within_the_timeout()
         let checked = ask(expecting(address, "", "220 "), timeout).await;
         let (seen, text) = down(&checked);
         assert_eq!(seen, code, "{text}");
-        assert!(text.contains(said), "{text}");
+        assert!(text.contains(expected), "{text}");
     }
-    // Nothing is expected of it, so that it never stops is no fault.
+    // Without expected text, an endless response is not a failure.
     let checked = ask(expecting(endless, "", ""), AMPLE).await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
@@ -172,7 +172,7 @@ async fn a_slow_connection_is_degraded() {
 #[tokio::test]
 async fn over_tls_verifies_the_certificate_and_offers_no_http_alpn() {
     let root = authority();
-    // Servers of one protocol refuse who offers only others.
+    // A server with ALPN rejects a client that offers only other protocols.
     let config = std::sync::Arc::new(config(identity(&root, "localhost", |_| {}), &[b"imap"]));
     let address = serve(move |mut stream| {
         let mut tls = ServerConnection::new(config.clone()).unwrap();

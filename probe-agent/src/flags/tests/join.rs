@@ -32,16 +32,16 @@ fn ca_of(fake: &Fake) -> Vec<u8> {
 }
 
 #[track_caller]
-fn only_problem(arguments: &[&str], around: &Surroundings) -> Problem {
-    let problems = parse(arguments).check(around).unwrap_err();
+fn only_problem(arguments: &[&str], environment: &Surroundings) -> Problem {
+    let problems = parse(arguments).check(environment).unwrap_err();
     assert_eq!(problems.as_slice().len(), 1, "{problems}");
     problems.as_slice()[0].clone()
 }
 
 async fn connect(arguments: &[&str], join: &str) -> Result<(), String> {
     let plan = parse(arguments).check(&token(join)).unwrap();
-    let road = Dialer::new(&plan.options).unwrap().next();
-    road.open().await.map(drop)
+    let endpoint = Dialer::new(&plan.options).unwrap().next();
+    endpoint.open().await.map(drop)
 }
 
 #[test]
@@ -109,13 +109,13 @@ fn a_problem_with_a_token_file_gives_the_file_to_fix() {
 
 #[test]
 fn a_region_or_name_that_the_token_does_not_permit_is_a_configuration_error() {
-    let around = token(&sample(Some("eu-1")));
-    let region = only_problem(&["--region=us-east"], &around);
+    let environment = token(&sample(Some("eu-1")));
+    let region = only_problem(&["--region=us-east"], &environment);
     assert!(region.message.contains("region eu-west, not us-east"));
-    let name = only_problem(&["--name=eu-2"], &around);
+    let name = only_problem(&["--name=eu-2"], &environment);
     assert!(name.message.contains("agent eu-1, not eu-2"));
     let same = parse(&["--region=eu-west", "--name=eu-1"]);
-    assert!(same.check(&around).is_ok());
+    assert!(same.check(&environment).is_ok());
     let unbound = parse(&["--name=eu-2"]).check(&token(&sample(None)));
     assert_eq!(unbound.unwrap().options.name.as_str(), "eu-2");
 }

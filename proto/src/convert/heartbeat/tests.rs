@@ -70,18 +70,22 @@ fn of(spec: v1::HeartbeatSpec) -> v1::Heartbeat {
 }
 
 fn fields(problems: &Problems) -> Vec<&str> {
-    problems.as_slice().iter().map(|one| &*one.field).collect()
+    problems
+        .as_slice()
+        .iter()
+        .map(|problem| &*problem.field)
+        .collect()
 }
 
 #[test]
 fn a_response_is_accepted_as_a_request() {
-    let answer = answered(stored());
+    let response = answered(stored());
     assert_eq!(
-        (answer.etag.as_str(), answer.slug.as_str()),
+        (response.etag.as_str(), response.slug.as_str()),
         ("3", "nightly")
     );
-    assert_eq!(answer.ping_url, "");
-    assert_eq!(edited(&answer, &[]).unwrap(), stored());
+    assert_eq!(response.ping_url, "");
+    assert_eq!(edited(&response, &[]).unwrap(), stored());
     let nightly = check(&draft_from_wire("n", &cron("0 2 * * *", "Europe/Berlin")).unwrap());
     assert_eq!(nightly.grace, CRON_GRACE_DEFAULT);
     let back = draft_from_wire("n", &answered(nightly.clone()).spec.unwrap()).unwrap();
@@ -126,10 +130,10 @@ fn an_absent_field_in_the_mask_gets_its_default() {
 #[test]
 fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
     for path in ["spec.cron.expression", "spec.cron.time_zone"] {
-        for given in [every(HOUR), v1::HeartbeatSpec::default()] {
-            let refused = edited(&of(given), &[path]).unwrap_err();
-            assert_eq!(fields(&refused), ["cron"], "{path}");
-            assert!(refused.to_string().contains(path), "{refused}");
+        for spec in [every(HOUR), v1::HeartbeatSpec::default()] {
+            let problems = edited(&of(spec), &[path]).unwrap_err();
+            assert_eq!(fields(&problems), ["cron"], "{path}");
+            assert!(problems.to_string().contains(path), "{problems}");
         }
     }
 }
@@ -138,9 +142,9 @@ fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
 fn an_interval_schedule_rejects_a_time_zone() {
     let mask = ["spec.cron.time_zone".to_owned()];
     let draft = super::edited(&stored(), &of(cron("", "Europe/Berlin")), &mask).unwrap();
-    let refused = draft.check(&Known::default()).unwrap_err();
+    let problems = draft.check(&Known::default()).unwrap_err();
     assert_eq!(
-        refused.to_string(),
+        problems.to_string(),
         "tz: a time zone applies only to a cron expression; remove `tz`, or use `cron` instead \
          of `every`"
     );
@@ -148,10 +152,10 @@ fn an_interval_schedule_rejects_a_time_zone() {
 
 #[test]
 fn unrepresentable_values_are_rejected_with_their_field() {
-    let refused = edited(&of(v1::HeartbeatSpec::default()), &["spec"]).unwrap_err();
-    assert_eq!(fields(&refused), ["every"]);
-    let refused = edited(&of(every(HOUR)), &["spec.cron", "spec.nothing"]).unwrap_err();
-    assert_eq!(fields(&refused), ["update_mask", "cron"]);
+    let problems = edited(&of(v1::HeartbeatSpec::default()), &["spec"]).unwrap_err();
+    assert_eq!(fields(&problems), ["every"]);
+    let problems = edited(&of(every(HOUR)), &["spec.cron", "spec.nothing"]).unwrap_err();
+    assert_eq!(fields(&problems), ["update_mask", "cron"]);
     let broken = v1::HeartbeatSpec {
         grace: Some(prost_types::Duration {
             seconds: -1,
@@ -160,8 +164,8 @@ fn unrepresentable_values_are_rejected_with_their_field() {
         severity: 99,
         ..every(HOUR)
     };
-    let refused = draft_from_wire("n", &broken).unwrap_err();
-    assert_eq!(fields(&refused), ["grace", "severity"]);
+    let problems = draft_from_wire("n", &broken).unwrap_err();
+    assert_eq!(fields(&problems), ["grace", "severity"]);
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn edit(stored: &MonitorSpec, wire: &v1::Monitor, mask: &[&str]) -> Result<Monit
     Ok(check(&super::edited(stored, wire, &mask)?))
 }
 
-/// What an edit makes of a monitor that changes nothing of it.
+/// Applies an update that changes nothing.
 fn kept(spec: &MonitorSpec) -> Result<MonitorSpec, Problems> {
     super::edited(spec, &v1::Monitor::default(), &[])?.check(&Known::default())
 }
@@ -93,21 +93,21 @@ fn texts(list: &[&str]) -> Option<Vec<String>> {
 
 #[test]
 fn a_response_masks_secrets_and_is_accepted_as_a_request() {
-    let answer = answered(stored());
-    let text = format!("{answer:?}").replace("oauth_token_url", "");
+    let response = answered(stored());
+    let text = format!("{response:?}").replace("oauth_token_url", "");
     assert!(
         !text.contains("secret") && !text.contains("token"),
         "{text}"
     );
-    assert_eq!(answer.target, "https://example.com/a?key=…");
-    assert_eq!(edited(&answer, &[]), Ok(stored()));
-    assert_eq!(edited(&answer, &["name", "spec"]), Ok(stored()));
+    assert_eq!(response.target, "https://example.com/a?key=…");
+    assert_eq!(edited(&response, &[]), Ok(stored()));
+    assert_eq!(edited(&response, &["name", "spec"]), Ok(stored()));
 }
 
-fn of_kind(kind: v1::check_kind::Kind, more: v1::CheckKind) -> v1::Monitor {
+fn of_kind(kind: v1::check_kind::Kind, options: v1::CheckKind) -> v1::Monitor {
     let check = v1::CheckKind {
         kind: Some(kind),
-        ..more
+        ..options
     };
     v1::Monitor {
         name: "db".to_owned(),
@@ -145,12 +145,12 @@ fn non_http_checks_round_trip_with_their_shared_options() {
             connect_to: "192.0.2.1:8443".to_owned(),
             ..v1::CheckKind::default()
         };
-        let given = of_kind(kind, options);
-        let spec = check(&draft_from_wire("db", given.spec.as_ref().unwrap()).unwrap());
+        let requested = of_kind(kind, options);
+        let spec = check(&draft_from_wire("db", requested.spec.as_ref().unwrap()).unwrap());
         assert_eq!(kept(&spec).as_ref(), Ok(&spec));
-        let answer = answered(spec.clone());
-        assert_eq!(answer.kind, spec.kind.as_str());
-        assert_eq!(edit(&spec, &answer, &[]), Ok(spec));
+        let response = answered(spec.clone());
+        assert_eq!(response.kind, spec.kind.as_str());
+        assert_eq!(edit(&spec, &response, &[]), Ok(spec));
     }
 }
 
@@ -169,9 +169,9 @@ fn a_mask_can_select_options_and_fields_of_non_http_checks() {
     };
     let stored = of_kind(tcp("db.example:5432", ""), v1::CheckKind::default());
     let stored = check(&draft_from_wire("db", stored.spec.as_ref().unwrap()).unwrap());
-    let given = of_kind(tcp("ignored:1", "ok"), slow);
+    let requested = of_kind(tcp("ignored:1", "ok"), slow);
     let mask = ["spec.check.max_latency", "spec.check.tcp.expect"];
-    let after = edit(&stored, &given, &mask).unwrap();
+    let after = edit(&stored, &requested, &mask).unwrap();
     let Kind::Tcp(after) = after.kind else {
         panic!("{after:?}");
     };
@@ -179,8 +179,8 @@ fn a_mask_can_select_options_and_fields_of_non_http_checks() {
     assert_eq!(after.expect.unwrap().as_bytes(), b"ok");
     assert_eq!(after.options.max_latency, Some(Duration::from_secs(2)));
 
-    // Another kind takes the place of the one before.
-    let other = edited(&given, &["spec.check.tcp.address"]).unwrap();
+    // A different check type replaces the stored one.
+    let other = edited(&requested, &["spec.check.tcp.address"]).unwrap();
     assert_eq!(other.kind.target(), "ignored:1");
 }
 
@@ -262,10 +262,10 @@ fn a_mask_can_select_every_spec_field_of_a_response() {
         "http.ip",
         "http.connect_to",
     ];
-    let answer = answered(stored());
+    let response = answered(stored());
     for field in fields {
         let path = format!("spec.{field}");
-        assert_eq!(edited(&answer, &[&path]), Ok(stored()), "{path}");
+        assert_eq!(edited(&response, &[&path]), Ok(stored()), "{path}");
     }
 }
 
@@ -314,8 +314,8 @@ fn a_mask_cannot_select_parts_of_values_or_output_only_fields() {
         "id",
         "state.status",
     ] {
-        let refused = edited(&answered(stored()), &[path]).unwrap_err();
-        assert_eq!(refused.as_slice()[0].field, "update_mask", "{path}");
+        let problems = edited(&answered(stored()), &[path]).unwrap_err();
+        assert_eq!(problems.as_slice()[0].field, "update_mask", "{path}");
     }
 }
 

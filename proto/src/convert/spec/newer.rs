@@ -113,12 +113,12 @@ mod tests {
     }
 
     fn update(stored: &monitor::MonitorSpec, wire: &MonitorSpec, mask: &[&str]) -> MonitorDraft {
-        let given = v1::Monitor {
+        let requested = v1::Monitor {
             spec: Some(wire.clone()),
             ..v1::Monitor::default()
         };
         let mask: Vec<String> = mask.iter().map(ToString::to_string).collect();
-        edited(stored, &given, &mask).unwrap()
+        edited(stored, &requested, &mask).unwrap()
     }
 
     fn grpc(address: &str) -> GrpcDraft {
@@ -239,8 +239,8 @@ mod tests {
         });
         let mut resolved = grpc("shop.example:1");
         resolved.options.resolver = Some("9.9.9.9".to_owned());
-        for (wanted, changed) in [(grpc("other.example:1"), "host"), (resolved, "resolver")] {
-            let wire = secrets::unmasked(&spec(wanted).kind);
+        for (requested, changed) in [(grpc("other.example:1"), "host"), (resolved, "resolver")] {
+            let wire = secrets::unmasked(&spec(requested).kind);
             let moved = moved_secrets(&stored, &wire, &update(&stored, &wire, &[]));
             let warning = moved.unwrap().warning();
             assert!(warning.starts_with(&format!("the {changed} changes")));

@@ -118,8 +118,8 @@ fn result() -> impl Strategy<Value = CheckResult> {
         ),
     )
         .prop_map(
-            |(monitor, run, meaning, started, (took, lateness), outcome, phases, seen)| {
-                let (seen, certificate, trace) = seen;
+            |(monitor, run, meaning, started, (took, lateness), outcome, phases, observed)| {
+                let (observed, certificate, trace) = observed;
                 CheckResult {
                     monitor,
                     agent: AGENT,
@@ -130,7 +130,7 @@ fn result() -> impl Strategy<Value = CheckResult> {
                     lateness,
                     outcome,
                     phases,
-                    observation: seen.map(Box::new),
+                    observation: observed.map(Box::new),
                     certificate,
                     trace: trace.map(std::sync::Arc::new),
                 }

@@ -6,7 +6,7 @@ use vigilmon_common::monitor::{CHECK_TYPES, DnsDraft, PingDraft};
 use super::*;
 use crate::v1::monitor_spec::Kind::Check;
 
-/// What an agent, or a store, makes of it.
+/// Decodes a check as an agent or a store does.
 fn back(wire: &v1::CheckKind) -> Kind {
     let mut problems = Problems::none();
     let draft = kind_draft_from_wire(&Check(wire.clone()), &mut problems).unwrap();
@@ -81,10 +81,10 @@ fn an_unknown_enum_value_is_rejected_with_its_field() {
     };
     let mut problems = Problems::none();
     let _ = kind_draft_from_wire(&Check(wire), &mut problems);
-    let said = problems.or(()).unwrap_err().to_string();
+    let error = problems.or(()).unwrap_err().to_string();
     assert!(
-        said.starts_with("record: ") && said.contains("65"),
-        "{said}"
+        error.starts_with("record: ") && error.contains("65"),
+        "{error}"
     );
 }
 
@@ -101,7 +101,7 @@ fn every_check_type_has_a_table_that_begins_with_its_target() {
 #[test]
 fn a_flag_has_the_same_help_and_value_type_in_every_check_type() {
     let mut seen = std::collections::BTreeMap::new();
-    for key in CheckType::all().flat_map(|one| one.table.keys) {
+    for key in CheckType::all().flat_map(|check_type| check_type.table.keys) {
         let flag = key.flag.as_ref().expect(key.name);
         let definition = (
             (flag.help, flag.value_name(), flag.allows_hyphen),

@@ -17,20 +17,19 @@ use crate::usage::{cpu, resident};
 
 pub(super) const MONITORS: u32 = 5000;
 const REGION: &str = "load";
-/// By then each monitor is checked in its slots.
+/// Time limit for all monitors to reach their regular schedule.
 const SETTLED_WITHIN: Duration = Duration::from_secs(60);
-/// Of one monitor in so many the results are read: each answer takes a scan of them all.
+/// Results are read for one in this many monitors, because each query scans all results.
 const SAMPLED: usize = 25;
 const RESULTS_MAX: i32 = 1000;
 
-/// How an agent fared.
 pub(super) struct Fared {
     pub(super) spent: Spent,
-    /// How late a sample of checks started after their slots.
+    /// The delay between scheduled time and start, for a sample of checks.
     pub(super) late: Vec<Duration>,
     /// Memory in MB at the end.
     pub(super) memory: f64,
-    /// How many results there were since it started; it keeps the last 65,536.
+    /// The number of results since the agent started. It retains the last 65,536.
     pub(super) kept: u64,
 }
 
@@ -69,23 +68,23 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
     let (since, start) = (SystemTime::now(), Instant::now());
     let (first, before) = (successful_checks(&up), cpu(process));
     std::thread::sleep(span);
-    let (kept, spent) = (successful_checks(&up), cpu(process) - before);
+    let (kept, cpu_seconds) = (successful_checks(&up), cpu(process) - before);
     let span = start.elapsed().as_secs_f64();
     let memory = resident(process);
 
     let token = api::token(&up);
     let calls = (0..MONITORS as usize).step_by(SAMPLED).map(|n| {
-        let ask = v1::ListResultsRequest {
+        let request = v1::ListResultsRequest {
             monitor: name(n),
             since: Some(since.into()),
             page_size: RESULTS_MAX,
             ..Default::default()
         };
-        let (mut results, ask) = (
+        let (mut results, request) = (
             ResultServiceClient::new(channel.clone()),
-            authorised(ask, &token),
+            authorised(request, &token),
         );
-        async move { results.list_results(ask).await }
+        async move { results.list_results(request).await }
     });
     let pages = wait_for(api::all(calls));
     let results = pages.into_iter().flat_map(|page| page.into_inner().results);
@@ -96,7 +95,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
         spent: Spent {
             checks: kept - first,
             span,
-            cpu: spent,
+            cpu: cpu_seconds,
             took,
         },
         late,

@@ -10,7 +10,7 @@ use super::Spent;
 use crate::site::{Scheme, Site};
 use crate::usage::cpu;
 
-/// Probes under way at once; where it does not keep up, it is asked no faster than it answers.
+/// Limits the request rate if the exporter cannot keep up.
 const AT_ONCE: usize = 64;
 const MODULES: &str = "\
 modules:
@@ -28,29 +28,29 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
     let checks = scheme.pace() * u32::try_from(span.as_secs()).expect("it is not that long");
     let ask = |n: u32| {
         let target = site.url(scheme, n as usize);
-        let asked = client.get(exporter.probe_url("http", &target)).send();
+        let request = client.get(exporter.probe_url("http", &target)).send();
         async move {
-            let begun = Instant::now();
-            let answer = asked.await.expect("it answers");
-            let text = answer.text().await.expect("it answers to the end");
+            let started = Instant::now();
+            let response = request.await.expect("it answers");
+            let text = response.text().await.expect("it answers to the end");
             assert!(probe_succeeded(&text), "the probe failed: {text}");
-            begun.elapsed()
+            started.elapsed()
         }
     };
     let (start, before) = (Instant::now(), cpu(exporter.id()));
     let took = wait_for(async {
         let mut took = Vec::with_capacity(checks as usize);
-        let mut underway = JoinSet::new();
+        let mut in_flight = JoinSet::new();
         for n in 0..checks {
             let due = start + Duration::from_secs(1) * n / scheme.pace();
             tokio::time::sleep_until(due.into()).await;
-            if underway.len() >= AT_ONCE {
-                took.extend(underway.join_next().await);
+            if in_flight.len() >= AT_ONCE {
+                took.extend(in_flight.join_next().await);
             }
-            underway.spawn(ask(n));
+            in_flight.spawn(ask(n));
         }
-        while let Some(one) = underway.join_next().await {
-            took.push(one);
+        while let Some(result) = in_flight.join_next().await {
+            took.push(result);
         }
         let took: Result<Vec<Duration>, _> = took.into_iter().collect();
         took.expect("each probe succeeds")

@@ -14,7 +14,6 @@ use super::Spent;
 use crate::site::{Scheme, Site};
 use crate::usage;
 
-/// Longest answer that is read.
 const ANSWER_MAX: usize = 4096;
 
 pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
@@ -25,10 +24,10 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
     for n in 0..checks {
         let due = start + Duration::from_secs(1) * n / scheme.pace();
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
-        let begun = Instant::now();
+        let started = Instant::now();
         let address = site.address(scheme, n as usize);
         ask(address, (scheme == Scheme::Https).then_some(&tls)).expect("the site answers");
-        took.push(begun.elapsed());
+        took.push(started.elapsed());
     }
     let cpu = usage::cpu_of_thread() - before;
     Spent {
@@ -39,11 +38,11 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
     }
 }
 
-/// As the agent's: whole handshakes, and the certificate is verified.
+/// Matches the agent's TLS settings: full handshakes and certificate verification.
 fn tls(site: &Site) -> ClientConfig {
-    let authority = CertificateDer::from_pem_file(site.authority()).expect("it is a certificate");
+    let ca = CertificateDer::from_pem_file(site.authority()).expect("it is a certificate");
     let mut roots = RootCertStore::empty();
-    roots.add(authority).expect("it is an authority");
+    roots.add(ca).expect("it is an authority");
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let mut tls = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -56,7 +55,7 @@ fn tls(site: &Site) -> ClientConfig {
 }
 
 fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
-    // The same as the agent sends.
+    // The same request that the agent sends.
     let request = format!(
         "GET / HTTP/1.1\r\nuser-agent: Vigilmon/0.1.0 (region=load; +https://vigilmon.org)\r\n\
          accept: */*\r\naccept-encoding: gzip,deflate\r\nhost: {address}\r\nconnection: close\r\n\r\n"
@@ -65,7 +64,7 @@ fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
     let Some(tls) = tls else {
         return exchange(stream, &request);
     };
-    // The request follows the end of the handshake; it is not to wait for an acknowledgement.
+    // Send the request right after the handshake, without waiting for a TCP ACK.
     stream.set_nodelay(true)?;
     let name = ServerName::IpAddress(address.ip().into());
     let connection = ClientConnection::new(Arc::clone(tls), name).map_err(io::Error::other)?;
@@ -74,15 +73,15 @@ fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
 
 fn exchange(mut stream: impl Read + Write, request: &str) -> io::Result<()> {
     stream.write_all(request.as_bytes())?;
-    let mut answer = [0; ANSWER_MAX];
+    let mut response = [0; ANSWER_MAX];
     let mut length = 0;
     loop {
-        match stream.read(&mut answer[length..])? {
+        match stream.read(&mut response[length..])? {
             0 => break,
             more => length += more,
         }
     }
-    if answer[..length].starts_with(b"HTTP/1.1 200") {
+    if response[..length].starts_with(b"HTTP/1.1 200") {
         Ok(())
     } else {
         Err(ErrorKind::InvalidData.into())

@@ -33,8 +33,8 @@ pub(super) struct ControlPlane {
 impl ControlPlane {
     /// Starts an API server on `ip` that allocates the addresses of Services from `service_range`.
     pub(super) fn start(ip: Ipv4Addr, service_range: &str) -> Self {
-        let authority = Authority::new();
-        let root = Certificate::from_pem(authority.pem().as_bytes()).unwrap();
+        let ca = Authority::new();
+        let root = Certificate::from_pem(ca.pem().as_bytes()).unwrap();
         let client = Client::builder().no_proxy().timeout(TIMEOUT);
         let mut plane = Self {
             processes: Vec::new(),
@@ -42,7 +42,7 @@ impl ControlPlane {
             client: client.tls_certs_only([root]).build().unwrap(),
             directory: TempDir::with_prefix("kubernetes-").unwrap(),
         };
-        plane.write_configuration(&authority);
+        plane.write_configuration(&ca);
 
         let [etcd, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", ports::free()));
         plane.spawn(&format!(
@@ -51,7 +51,8 @@ impl ControlPlane {
              --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"
         ));
         plane.wait_until("etcd is healthy", |_| {
-            background::get(&format!("{etcd}/health")).is_some_and(|answer| answer.status == 200)
+            background::get(&format!("{etcd}/health"))
+                .is_some_and(|response| response.status == 200)
         });
         let port = plane.address.port();
         plane.spawn(&format!(
@@ -151,14 +152,14 @@ impl ControlPlane {
         self.processes.push(plan.start(&log));
     }
 
-    fn write_configuration(&self, authority: &Authority) {
+    fn write_configuration(&self, ca: &Authority) {
         symlink(deploy_directory(), self.directory().join("deploy")).unwrap();
-        authority.issue(self.directory(), |certificate| {
+        ca.issue(self.directory(), |certificate| {
             let subject = &mut certificate.distinguished_name;
             subject.push(DnType::CommonName, "kube-apiserver");
             certificate.subject_alt_names = vec![SanType::IpAddress((*self.address.ip()).into())];
         });
-        self.write("ca.pem", authority.pem());
+        self.write("ca.pem", ca.pem());
         let key = KeyPair::generate().unwrap();
         self.write("accounts.key", key.serialize_pem() + &key.public_key_pem());
         self.write(

@@ -162,7 +162,7 @@ impl Kubelet {
             request.is_null() || {
                 let port = container_port(pod, &request["port"]);
                 let url = format!("http://{}:{port}{}", container.ip, text(&request["path"]));
-                background::get(&url).is_some_and(|answer| answer.status == 200)
+                background::get(&url).is_some_and(|response| response.status == 200)
             }
         };
         let is_job = pod["spec"]["restartPolicy"] == "Never";

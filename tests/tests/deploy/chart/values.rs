@@ -1,4 +1,4 @@
-//! What Helm accepts and rejects without a cluster.
+//! Tests the validation and rendering of chart values, without a cluster.
 
 use std::fs;
 

@@ -1,5 +1,5 @@
-//! What running the images does not verify: the Dockerfile's compile stage, which needs a registry,
-//! and the names of optional settings.
+//! Static checks of the Dockerfile's compile stage, which needs a registry to run, and of the names
+//! of optional settings.
 
 use std::collections::BTreeSet;
 use std::fs;

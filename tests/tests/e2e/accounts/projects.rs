@@ -231,8 +231,8 @@ fn operators_manage_projects_and_others_see_only_their_own() {
     assert_eq!(keys, ["min_every_seconds", "name", "plan"]);
     let reset = rest.patch("/projects/beta", &json!({ "min_every_seconds": null }));
     assert_eq!(reset.data(200)["min_every_seconds"], 30);
-    let refused = rest.delete("/projects/beta").text();
-    assert!(refused.contains("?force=true"), "{refused}");
+    let rejection = rest.delete("/projects/beta").text();
+    assert!(rejection.contains("?force=true"), "{rejection}");
 }
 
 #[test]
@@ -398,7 +398,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
     let events = acme.rest.events("/events", &[]);
     let operators_events = operator.rest.events("/events?project=acme", &[]);
 
-    let refused = fails(&operator.cli, "project remove acme", 1);
+    let rejection = fails(&operator.cli, "project remove acme", 1);
     for content in [
         "1 monitor",
         "1 heartbeat",
@@ -407,7 +407,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
         "1 region",
         "1 API token",
     ] {
-        assert!(refused.contains(content), "{refused}");
+        assert!(rejection.contains(content), "{rejection}");
     }
     ok(&operator.cli, "project remove acme --force");
     ok(&operator.cli, "project add acme");

@@ -7,7 +7,7 @@ use vigilmon_tests::up::{Options, Up};
 
 use crate::scene::{HOOK, Scene};
 
-/// A line of a list whose field has this value.
+/// Finds the row whose `field` has this value.
 fn with<'a>(
     rows: &'a [serde_json::Value],
     field: &str,
@@ -16,11 +16,14 @@ fn with<'a>(
     rows.iter().find(|row| row[field] == value)
 }
 
-/// A token of a role; its secret.
+/// Creates a token and returns its secret.
 fn token(cli: &Cli, role: &str, name: &str) -> String {
-    let made = cli.json(&["token", "add", "--role", role, "--label", name]);
-    assert_eq!((&made["role"], &made["name"]), (&role.into(), &name.into()));
-    made["token"].as_str().unwrap().to_owned()
+    let created = cli.json(&["token", "add", "--role", role, "--label", name]);
+    assert_eq!(
+        (&created["role"], &created["name"]),
+        (&role.into(), &name.into())
+    );
+    created["token"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -37,11 +40,11 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
         |secret: &str, words: &[&str]| cli.run(&[words, &["--token", secret]].concat());
     let add = ["monitor", "add", "site", "--http", "http://127.0.0.1:9/"];
     assert_eq!(with_token(viewer, &["monitor", "list"]).code, 0);
-    let refused = with_token(viewer, &add);
-    assert_eq!(refused.code, 5, "{refused:#?}");
-    let said = "error: permission denied: the viewer role cannot make changes\n\
+    let rejected = with_token(viewer, &add);
+    assert_eq!(rejected.code, 5, "{rejected:#?}");
+    let expected = "error: permission denied: the viewer role cannot make changes\n\
                 hint: use a token with the admin or editor role\n";
-    assert_eq!(refused.err, said);
+    assert_eq!(rejected.err, expected);
     assert_eq!(with_token(&editor, &add).code, 0);
     for denied in [
         ["token", "list"],
@@ -56,9 +59,9 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
         assert_eq!(with_token(&editor, &words).code, 5, "{words:?}");
     }
 
-    let twice = cli.run(&["token", "add", "--role", "viewer", "--label", "wall"]);
+    let duplicate = cli.run(&["token", "add", "--role", "viewer", "--label", "wall"]);
     assert_eq!(
-        (twice.code, twice.err.contains("already exists")),
+        (duplicate.code, duplicate.err.contains("already exists")),
         (1, true)
     );
     cli.ok(&["token", "revoke", "wall"]);
@@ -81,21 +84,21 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
 
 #[test]
 fn the_audit_log_records_the_acting_token_across_a_restart() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    let editor = token(&scene.cli, "editor", "night shift");
+    fixture.watch("site", &target.url(), &[]);
+    let editor = token(&fixture.cli, "editor", "night shift");
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let id = opened.incident();
-    scene.cli.ok(&["incident", "ack", id, "--token", &editor]);
-    let shown = scene.cli.json(&["incident", "show", id]);
+    fixture.cli.ok(&["incident", "ack", id, "--token", &editor]);
+    let shown = fixture.cli.json(&["incident", "show", id]);
     assert_eq!(shown["acknowledged_by"], "night shift");
-    let by_begin = scene.cli.json(&["incident", "show", &id[..6]]);
-    assert_eq!(by_begin["id"], *id, "the beginning of its id is enough");
-    assert_eq!(scene.cli.run(&["incident", "show", &id[..3]]).code, 3);
+    let by_prefix = fixture.cli.json(&["incident", "show", &id[..6]]);
+    assert_eq!(by_prefix["id"], *id, "the beginning of its id is enough");
+    assert_eq!(fixture.cli.run(&["incident", "show", &id[..3]]).code, 3);
 
-    let entries = scene.cli.rows(&["audit"]);
+    let entries = fixture.cli.rows(&["audit"]);
     let ack = with(&entries, "action", "incident.acknowledge").unwrap();
     assert_eq!(ack["actor"], "night shift");
     assert_eq!(ack["object"], format!("incident {id}"));
@@ -108,17 +111,17 @@ fn the_audit_log_records_the_acting_token_across_a_restart() {
         .map(|row| row["at"].as_str().unwrap())
         .collect();
     assert!(times.is_sorted_by(|a, b| a >= b), "newest first: {times:?}");
-    assert!(scene.cli.rows(&["audit", "--since", "1ms"]).is_empty());
+    assert!(fixture.cli.rows(&["audit", "--since", "1ms"]).is_empty());
 
-    scene.restart();
-    let after = scene.cli.rows(&["audit", "--since", "1h"]);
+    fixture.restart();
+    let after = fixture.cli.rows(&["audit", "--since", "1h"]);
     assert_eq!(with(&after, "action", "incident.acknowledge"), Some(ack));
-    let told = scene.cli.ok(&["audit"]);
+    let table = fixture.cli.ok(&["audit"]);
     assert!(
-        told.lines().all(|line| line.chars().count() <= 80),
-        "{told}"
+        table.lines().all(|line| line.chars().count() <= 80),
+        "{table}"
     );
-    let yaml = scene.cli.ok(&["audit", "-o", "yaml"]);
+    let yaml = fixture.cli.ok(&["audit", "-o", "yaml"]);
     assert!(yaml.contains("actor: night shift"), "{yaml}");
 }
 
@@ -135,10 +138,10 @@ fn a_region_shows_its_display_name_and_cannot_be_removed_while_in_use() {
         "Stockholm"
     );
     assert_eq!(cli.run(&["region", "add", "eu-north"]).code, 1);
-    let wrong = cli.run(&["region", "add", "EU North"]);
+    let invalid = cli.run(&["region", "add", "EU North"]);
     assert!(
-        wrong.code == 1 && wrong.err.contains("lowercase letters"),
-        "{wrong:#?}"
+        invalid.code == 1 && invalid.err.contains("lowercase letters"),
+        "{invalid:#?}"
     );
     cli.ok(&["region", "set", "eu-north", "--display-name", ""]);
     let regions = cli.rows(&["region", "list"]);

@@ -372,9 +372,9 @@ fn a_sign_in_through_a_standby_below_a_path_survives_a_failover() {
     assert_eq!(created.location(), Some("/account/"));
     let app = admin.enable_totp();
     let visitor = Visitor::at(&base);
-    let asked = enter_password(&visitor, ADMIN, PASSWORD).shows("action=\"/account/sign-in\"");
+    let prompt = enter_password(&visitor, ADMIN, PASSWORD).shows("action=\"/account/sign-in\"");
     assert!(
-        asked
+        prompt
             .header("set-cookie")
             .unwrap()
             .contains("Path=/account/;")

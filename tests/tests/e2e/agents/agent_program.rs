@@ -11,16 +11,16 @@ use vigilmon_tests::wait;
 
 use crate::scene::{SOON, Scene};
 
-/// An orderly end takes five seconds at most.
+/// A graceful shutdown takes at most five seconds.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
-fn start(folder: &TempDir, arguments: &[&str], token: Option<&str>) -> Process {
+fn start(directory: &TempDir, arguments: &[&str], token: Option<&str>) -> Process {
     let plan = Plan::new(programs::vigilmon("vigilmon-agent")).args(arguments);
     let plan = match token {
         Some(token) => plan.env("VIGILMON_AGENT_TOKEN", token),
         None => plan,
     };
-    plan.start(&folder.path().join("log"))
+    plan.start(&directory.path().join("log"))
 }
 
 fn says(process: &Process, text: &str) {
@@ -29,7 +29,7 @@ fn says(process: &Process, text: &str) {
 
 #[test]
 fn all_invalid_agent_flags_are_reported_before_startup() {
-    let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
+    let directory = TempDir::with_prefix("vigilmon-agent-").unwrap();
     let flags = [
         "--coordinator=http://h",
         "--region=EU",
@@ -37,29 +37,29 @@ fn all_invalid_agent_flags_are_reported_before_startup() {
         "--allow-net=fish",
         "--checks=0",
     ];
-    let mut process = start(&folder, &flags, None);
+    let mut process = start(&directory, &flags, None);
     assert_eq!(process.wait(ENDS_WITHIN).code(), Some(2));
-    let said = process.log();
-    for wrong in [
+    let log = process.log();
+    for flag in [
         "--coordinator",
         "--region",
         "--token-file",
         "--allow-net",
         "--checks",
     ] {
-        assert!(said.contains(wrong), "`{wrong}` is missing in:\n{said}");
+        assert!(log.contains(flag), "`{flag}` is missing in:\n{log}");
     }
 }
 
 #[test]
 fn an_agent_logs_why_it_cannot_connect_and_retries() {
-    let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
-    let nobody = format!(
+    let directory = TempDir::with_prefix("vigilmon-agent-").unwrap();
+    let closed_port = format!(
         "--coordinator=https://127.0.0.1:{}",
         vigilmon_tests::ports::free()
     );
-    let flags = [nobody.as_str(), "--region=eu-west", "--name=p-1"];
-    let mut process = start(&folder, &flags, Some("vta_hunter2"));
+    let flags = [closed_port.as_str(), "--region=eu-west", "--name=p-1"];
+    let mut process = start(&directory, &flags, Some("vta_hunter2"));
     says(&process, "cannot reach the coordinator");
     process.must_run();
     assert!(!process.log().contains("hunter2"));
@@ -69,21 +69,21 @@ fn an_agent_logs_why_it_cannot_connect_and_retries() {
 
 #[test]
 fn a_rejected_token_is_logged_and_a_running_agent_stops_gracefully() {
-    let scene = Scene::start();
-    let folder = TempDir::with_prefix("vigilmon-agent-").unwrap();
-    let coordinator = format!("--coordinator=https://{}", scene.up.grpc());
-    let authority = format!("--ca-file={}", scene.up.data().join("ca.pem").display());
+    let fixture = Scene::start();
+    let directory = TempDir::with_prefix("vigilmon-agent-").unwrap();
+    let coordinator = format!("--coordinator=https://{}", fixture.up.grpc());
+    let ca_file = format!("--ca-file={}", fixture.up.data().join("ca.pem").display());
     let flags = [
         coordinator.as_str(),
-        &authority,
+        &ca_file,
         "--region=sa-east",
         "--name=p-1",
     ];
-    let mut process = start(&folder, &flags, Some("vta_hunter2"));
+    let mut process = start(&directory, &flags, Some("vta_hunter2"));
     says(&process, "coordinator rejected this agent");
     process.must_run();
 
-    let mut agent = Agent::start(&scene.up, "sa-east");
+    let mut agent = Agent::start(&fixture.up, "sa-east");
     says(agent.process(), "session established");
     agent.process().signal(Signal::TERM);
     assert_eq!(agent.process().wait(ENDS_WITHIN).code(), Some(0));

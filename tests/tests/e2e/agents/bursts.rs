@@ -7,14 +7,14 @@ use vigilmon_tests::wait;
 
 use crate::scene::Scene;
 
-/// Pages of the site; three regions ask for each in every interval.
+/// The number of pages. Three regions request each page once per interval.
 const PAGES: usize = 40;
-/// The default interval, and time to start.
+/// The default interval plus startup time.
 const ALL_CHECKED_WITHIN: Duration = Duration::from_secs(45);
 
 #[test]
 fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let site = Target::start();
     site.limit(RateLimit {
         each_second: 10.0,
@@ -27,24 +27,24 @@ fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
         )
     };
     let pages: String = (0..PAGES).map(page).collect();
-    let folder = tempfile::tempdir().expect("a folder can be made");
-    let file = folder.path().join("site.yaml");
+    let directory = tempfile::tempdir().expect("a folder can be made");
+    let file = directory.path().join("site.yaml");
     std::fs::write(&file, format!("monitors:\n{pages}")).expect("the file can be written");
     let file = file.to_str().expect("a plain path").to_owned();
 
-    scene.cli.ok(&["apply", "-f", &file]);
-    all_are_up(&scene);
-    scene.restart();
-    all_are_up(&scene);
+    fixture.cli.ok(&["apply", "-f", &file]);
+    all_are_up(&fixture);
+    fixture.restart();
+    all_are_up(&fixture);
 }
 
 #[track_caller]
-fn all_are_up(scene: &Scene) {
+fn all_are_up(fixture: &Scene) {
     wait::until_a_command_says("all pages are up", ALL_CHECKED_WITHIN, || {
-        let monitors = scene.cli.rows(&["monitor", "list"]);
+        let monitors = fixture.cli.rows(&["monitor", "list"]);
         let up = monitors.iter().filter(|row| row["status"] == "up");
         up.count() == PAGES + 1
     });
-    let incidents = scene.cli.rows(&["incident", "list"]);
+    let incidents = fixture.cli.rows(&["incident", "list"]);
     assert!(incidents.is_empty(), "{incidents:#?}");
 }

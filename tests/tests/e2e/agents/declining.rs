@@ -10,40 +10,40 @@ use crate::scene::{HOOK, SOON, Scene};
 use crate::visit::Visit;
 
 /// Starts an agent with the default address policy in the region `vps`.
-fn remote_agent(scene: &Scene) -> Process {
-    let token = ok(&scene.cli, "agent token add --region vps --join");
+fn remote_agent(fixture: &Scene) -> Process {
+    let token = ok(&fixture.cli, "agent token add --region vps --join");
     Plan::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN", token.trim())
-        .start(&scene.up.folder().join("vps.log"))
+        .start(&fixture.up.folder().join("vps.log"))
 }
 
 #[test]
 fn a_declining_region_does_not_count_until_its_agent_is_lost() {
-    let (scene, target) = (Scene::start(), Target::start());
-    let mut agent = remote_agent(&scene);
+    let (fixture, target) = (Scene::start(), Target::start());
+    let mut agent = remote_agent(&fixture);
     let regions = ["--regions", "us-east,vps"];
-    scene.watch("by-address", &target.url(), &regions);
-    scene.watch(
+    fixture.watch("by-address", &target.url(), &regions);
+    fixture.watch(
         "by-name",
         &target.url().replace("127.0.0.1", "localhost"),
         &regions,
     );
     target.behave(Behaviour::status(503));
-    let visit = Visit::begin(&scene.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     for name in ["by-address", "by-name"] {
         assert_eq!(
-            scene.wait_for("incident.opened", name).regions("failing"),
+            fixture.wait_for("incident.opened", name).regions("failing"),
             ["us-east"]
         );
-        let shown = ok(&scene.cli, &format!("monitor show {name}"));
+        let shown = ok(&fixture.cli, &format!("monitor show {name}"));
         assert!(
             shown.contains("majority (1 of 1)") && shown.contains("not counting vps"),
             "{shown}"
         );
-        let page = visit.look(&format!("/monitors/{name}")).body;
+        let page = viewer.look(&format!("/monitors/{name}")).body;
         assert!(page.contains("the quorum does not count"), "{page}");
         let simulated = json(
-            &scene.cli,
+            &fixture.cli,
             &format!("policy simulate {name} --down-after 1h"),
         );
         assert_eq!(
@@ -52,19 +52,19 @@ fn a_declining_region_does_not_count_until_its_agent_is_lost() {
         );
     }
     agent.kill();
-    scene.wait_for_status("by-address", "unknown");
-    scene.wait_for_status("by-name", "unknown");
+    fixture.wait_for_status("by-address", "unknown");
+    fixture.wait_for_status("by-name", "unknown");
 }
 
 #[test]
 fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_silence() {
-    let (scene, target) = (Scene::start(), Target::start());
-    let _agent = remote_agent(&scene);
+    let (fixture, target) = (Scene::start(), Target::start());
+    let _agent = remote_agent(&fixture);
     target.behave(Behaviour::status(503));
     for line in [
         format!(
             "channel add phone --webhook {} --secret {SECRET}",
-            scene.receiver.url("phone")
+            fixture.receiver.url("phone")
         ),
         format!(
             "monitor add api --http {} --every 1s --regions us-east,vps --quorum 2 --down-after 2s",
@@ -72,17 +72,17 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
         ),
         format!("route add api --monitor api --to {HOOK} --then 1s=phone --remind 3s"),
     ] {
-        ok(&scene.cli, &line);
+        ok(&fixture.cli, &line);
     }
     let silence = json(
-        &scene.cli,
+        &fixture.cli,
         "silence add --monitor api --channel phone --for 1h",
     );
     wait::until_a_command_says("the quorum has a warning", SOON, || {
-        ok(&scene.cli, "monitor show api").contains("the quorum of 2 cannot be reached")
+        ok(&fixture.cli, "monitor show api").contains("the quorum of 2 cannot be reached")
     });
     let receives = |inbox, kind| {
-        scene
+        fixture
             .receiver
             .wait_for(inbox, kind, SOON * 3, |it| it.kind() == kind)
     };
@@ -91,15 +91,15 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
         receives(HOOK, "system.reminder").incident(),
         opened.incident()
     );
-    assert!(scene.receiver.messages("phone").is_empty());
+    assert!(fixture.receiver.messages("phone").is_empty());
 
-    scene
+    fixture
         .cli
         .ok(&["silence", "remove", silence["id"].as_str().unwrap()]);
     assert_eq!(
         receives("phone", "system.opened").body["data"]["step"]["route"],
         "api"
     );
-    ok(&scene.cli, "monitor pause api");
+    ok(&fixture.cli, "monitor pause api");
     receives("phone", "system.resolved");
 }

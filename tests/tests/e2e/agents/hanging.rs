@@ -12,7 +12,7 @@ use crate::scene::{HOOK, SOON, Scene};
 use crate::visit::Visit;
 
 /// Adds `copies` monitors for each check.
-fn apply(scene: &Scene, checks: &[String], copies: usize) {
+fn apply(fixture: &Scene, checks: &[String], copies: usize) {
     let all = checks
         .iter()
         .cycle()
@@ -22,17 +22,17 @@ fn apply(scene: &Scene, checks: &[String], copies: usize) {
         .map(|(n, check)| format!("- {{name: m{n}, every: 10s, timeout: 8s, {check}}}\n"))
         .collect();
     std::fs::write(
-        scene.up.folder().join("all.yaml"),
+        fixture.up.folder().join("all.yaml"),
         format!("monitors:\n{monitors}"),
     )
     .unwrap();
-    ok(&scene.cli, "apply -f all.yaml");
+    ok(&fixture.cli, "apply -f all.yaml");
 }
 
 #[test]
 fn no_check_waits_for_others_whichever_step_hangs() {
     const COPIES: usize = 20;
-    let scene = Scene::start_with(|options, _| options.args(&["--regions", "us-east"]));
+    let fixture = Scene::start_with(|options, _| options.args(&["--regions", "us-east"]));
     let (tcp, udp) = (
         TcpListener::bind("127.0.0.1:0").unwrap(),
         UdpSocket::bind("127.0.0.1:0").unwrap(),
@@ -50,9 +50,9 @@ fn no_check_waits_for_others_whichever_step_hangs() {
         ),
         format!("postgres: {{url: 'postgres://app@{server}/app'}}"),
     ];
-    apply(&scene, &checks, COPIES);
+    apply(&fixture, &checks, COPIES);
     wait::until_a_command_says("every monitor has timed out", SOON * 3, || {
-        let monitors = scene.cli.rows(&["monitor", "list"]);
+        let monitors = fixture.cli.rows(&["monitor", "list"]);
         let reasons = monitors
             .iter()
             .map(|it| &it["regions"][0]["reason"])
@@ -68,28 +68,28 @@ fn no_check_waits_for_others_whichever_step_hangs() {
 #[test]
 fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
     let limit = ["prlimit", "--nofile=256:256", "--"].map(OsString::from);
-    let scene =
+    let fixture =
         Scene::start_with(|options, _| options.args(&["--regions", "us-east"]).within(&limit));
     let (hanging, unrelated) = (
         Target::start_at(Ipv4Addr::new(127, 0, 0, 2)),
         Target::start(),
     );
-    scene.watch("unrelated", &unrelated.url(), &[]);
+    fixture.watch("unrelated", &unrelated.url(), &[]);
     hanging.behave(Behaviour::silent());
     apply(
-        &scene,
+        &fixture,
         &[format!("http: {{url: '{}'}}", hanging.url())],
         300,
     );
 
-    let opened = scene
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "the overload", SOON * 3, |it| {
             it.kind() == "system.opened"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "agent_overload");
-    let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
-    let page = Visit::begin(&scene.up, "admin").look("/agents").body;
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
+    let page = Visit::begin(&fixture.up, "admin").look("/agents").body;
     for text in [doctor, page] {
         assert!(
             text.contains("is overloaded") && text.contains("ulimit -Hn"),
@@ -97,9 +97,9 @@ fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
         );
     }
 
-    ping(ok(&scene.cli, "heartbeat add job --every 1h").trim());
+    ping(ok(&fixture.cli, "heartbeat add job --every 1h").trim());
     unrelated.behave(Behaviour::silent());
-    scene.wait_for("incident.opened", "unrelated");
+    fixture.wait_for("incident.opened", "unrelated");
 }
 
 /// A resolver that never responds for names that start with `hang`. All others have the address 127.0.0.1.
@@ -128,7 +128,7 @@ fn lookups_that_use_up_the_descriptors_cause_no_false_alert_and_hide_no_outage()
     }
     let socket = UdpSocket::bind((resolver, 53)).unwrap();
     std::thread::spawn(move || serve_dns(&socket));
-    let scene = Scene::start_with(|options, directory| {
+    let fixture = Scene::start_with(|options, directory| {
         std::fs::write(
             directory.join("resolv.conf"),
             format!("nameserver {resolver}\n"),
@@ -141,24 +141,26 @@ fn lookups_that_use_up_the_descriptors_cause_no_false_alert_and_hide_no_outage()
         options.args(&["--regions", "us-east"]).within(&within)
     });
     let target = Target::start();
-    scene.watch(
+    fixture.watch(
         "unrelated",
         &target.url().replace("127.0.0.1", "app.example.com"),
         &[],
     );
     let checks = (0..150).map(|n| format!("http: {{url: 'http://hang{n}.example.com'}}"));
-    apply(&scene, &checks.collect::<Vec<_>>(), 1);
+    apply(&fixture, &checks.collect::<Vec<_>>(), 1);
 
-    let opened = scene
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "the overload", SOON * 3, |it| {
             it.kind() == "system.opened"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "agent_overload");
-    assert!(scene.told("unrelated").is_empty());
+    assert!(fixture.told("unrelated").is_empty());
     target.behave(Behaviour::status(503));
-    let opened = scene.receiver.wait_for(HOOK, "the outage", SOON * 3, |it| {
-        it.monitor() == "unrelated"
-    });
+    let opened = fixture
+        .receiver
+        .wait_for(HOOK, "the outage", SOON * 3, |it| {
+            it.monitor() == "unrelated"
+        });
     assert_eq!(opened.body["data"]["reason"]["code"], "http_status");
 }

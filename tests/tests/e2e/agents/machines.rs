@@ -22,7 +22,8 @@ fn shipped(name: &str) -> String {
     fs::read_to_string(&file).unwrap_or_else(|e| panic!("{}: {e}", file.display()))
 }
 
-/// The machine of the coordinator, installed as `docs/operations/deployment.md` says; only the data are elsewhere.
+/// A coordinator installed as described in `docs/operations/deployment.md`, except for the data
+/// directory.
 struct Coordinator {
     folder: TempDir,
     within: Vec<OsString>,
@@ -64,19 +65,21 @@ impl Coordinator {
     }
 }
 
-/// An agent on the machine of its region, installed as `docs/operations/deployment.md` says.
+/// An agent on its region's machine, installed as described in `docs/operations/deployment.md`.
 struct Agent {
     process: Process,
     _folder: TempDir,
 }
 
 impl Agent {
-    fn start(network: &Network, of: &Coordinator, region: &str, address: &str) -> Self {
+    fn start(network: &Network, coordinator: &Coordinator, region: &str, address: &str) -> Self {
         let folder = TempDir::with_prefix("vigilmon-machines-").unwrap();
         let at = |name: &str| folder.path().join(name);
-        let token = of.cli().ok(&["agent", "token", "add", "--region", region]);
+        let token = coordinator
+            .cli()
+            .ok(&["agent", "token", "add", "--region", region]);
         fs::write(at("agent.token"), token).unwrap();
-        fs::copy(of.data().join("ca.pem"), at("ca.pem")).unwrap();
+        fs::copy(coordinator.data().join("ca.pem"), at("ca.pem")).unwrap();
         let settings = shipped("agent.toml")
             .replace("#coordinator =", "coordinator =")
             .replace("#ca_file =", "ca_file =")
@@ -125,7 +128,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     all.sort();
     wait::until_a_command_says("three regions are there", SOON, || connected(&cli) == all);
 
-    // An address that came after the start is not in the certificate: the agent says what to do.
+    // An address added after startup is not in the certificate, so the agent logs the fix.
     network.add_address(COORDINATOR, "10.77.0.99/24");
     let agent = Agent::start(&network, &coordinator, late, "10.77.0.99");
     wait::until_true("the agent names the remedy", SOON, || {
@@ -133,7 +136,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
         log.contains("is not valid for 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
     });
     let certificate = || fs::read(coordinator.data().join("server.pem")).unwrap();
-    let former = certificate();
+    let previous = certificate();
     process.kill();
     let mut process = coordinator.start("second");
     all.push(late.to_owned());
@@ -142,7 +145,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
         connected(&cli) == all
     });
     let changed = certificate();
-    assert_ne!(changed, former);
+    assert_ne!(changed, previous);
     process.kill();
     let _process = coordinator.start("third");
     assert_eq!(certificate(), changed, "what has not changed is kept");

@@ -13,7 +13,8 @@ use vigilmon_tests::visitor::Visitor;
 use crate::checks::ping::{MACHINES, Machine};
 use crate::scene::{HOOK, SOON, Scene};
 
-/// A port whose queue is full, so that the system ignores who connects. Once dropped, it refuses.
+/// Opens a port whose accept queue is full, so connections time out. They are refused once the
+/// returned sockets are dropped.
 fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
@@ -25,48 +26,55 @@ fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
 #[test]
 fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
     let ((reference, reference_is_silent), (silent, _is_silent)) = (silent_port(), silent_port());
-    let scene =
+    let fixture =
         Scene::with_email_and(|options, _| options.args(&["--references", &reference.to_string()]));
     let add = format!("monitor add db --tcp {silent} --every 5s --timeout 1s --regions us-east");
-    scene.cli.ok(&add.split(' ').collect::<Vec<_>>());
+    fixture.cli.ok(&add.split(' ').collect::<Vec<_>>());
     let site = Target::start();
-    scene.watch("site", &site.url(), &["--regions", "us-east"]);
+    fixture.watch("site", &site.url(), &["--regions", "us-east"]);
 
-    let told = scene
-        .receiver
-        .wait_for(HOOK, "blindness", Duration::from_secs(70) + SOON, |_| true);
-    assert_eq!(told.kind(), "system.opened");
-    assert_eq!(told.body["data"]["reason"]["code"], "region_quarantined");
+    let delivery =
+        fixture
+            .receiver
+            .wait_for(HOOK, "blindness", Duration::from_secs(70) + SOON, |_| true);
+    assert_eq!(delivery.kind(), "system.opened");
+    assert_eq!(
+        delivery.body["data"]["reason"]["code"],
+        "region_quarantined"
+    );
     let summary = "US-East is blind: its reference targets are unreachable; 1 monitor is unknown";
     assert_eq!(
-        told.body["data"]["system"],
+        delivery.body["data"]["system"],
         json!({"about": "us-east", "summary": summary, "affected": ["db"]})
     );
     assert_eq!(
-        scene.monitor("db")["regions"][0]["reason"]["code"],
+        fixture.monitor("db")["regions"][0]["reason"]["code"],
         "agent_blind"
     );
-    let doctor = scene.cli.run(&["doctor"]).out;
+    let doctor = fixture.cli.run(&["doctor"]).out;
     assert!(doctor.contains("the agent is blind"), "{doctor}");
-    let agents = Visitor::operator(&scene.up).get("/agents");
+    let agents = Visitor::operator(&fixture.up).get("/agents");
     assert!(!agents.shows("\"pill\">blind<").body.contains("quarantined"));
     site.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "site");
-    assert!(scene.told("db").is_empty());
+    fixture.wait_for("incident.opened", "site");
+    assert!(fixture.told("db").is_empty());
 
     drop(reference_is_silent);
-    scene.wait_for("incident.opened", "db");
-    scene.receiver.wait_for(HOOK, "its end", SOON, |told| {
-        told.kind() == "system.resolved"
-    });
-    assert_eq!(scene.receiver.messages(HOOK).len(), 4);
+    fixture.wait_for("incident.opened", "db");
+    fixture
+        .receiver
+        .wait_for(HOOK, "its end", SOON, |delivery| {
+            delivery.kind() == "system.resolved"
+        });
+    assert_eq!(fixture.receiver.messages(HOOK).len(), 4);
 }
 
 #[test]
 fn only_references_on_the_path_of_a_check_make_it_inconclusive() {
-    let folder = tempfile::tempdir().unwrap();
-    let network = Network::of(&MACHINES, &folder.path().join("network"));
-    // Nothing leads out of this network. In it, 10.77.0.2 refuses connections and nobody has other addresses.
+    let directory = tempfile::tempdir().unwrap();
+    let network = Network::of(&MACHINES, &directory.path().join("network"));
+    // The network is isolated. 10.77.0.2 refuses connections, and the other addresses are
+    // unassigned.
     let checks = [
         "--tcp 10.77.0.2:80",
         "--tcp 10.77.0.9:80",
@@ -93,12 +101,12 @@ fn only_references_on_the_path_of_a_check_make_it_inconclusive() {
             "down down down blind blind",
         ),
     ] {
-        let given = format!("VIGILMON_REFERENCES={references}");
+        let setting = format!("VIGILMON_REFERENCES={references}");
         let machine = Machine::start(
             &network,
-            &["env", &given, "VIGILMON_ALLOW_NET=192.0.2.0/24"],
+            &["env", &setting, "VIGILMON_ALLOW_NET=192.0.2.0/24"],
         );
-        let seen = checks.map(|check| {
+        let outcomes = checks.map(|check| {
             let flags: Vec<_> = check.split(' ').chain(["--timeout", "500ms"]).collect();
             let (outcome, code, _) = machine.check(&flags);
             if code == "agent_blind" {
@@ -107,6 +115,6 @@ fn only_references_on_the_path_of_a_check_make_it_inconclusive() {
                 outcome
             }
         });
-        assert_eq!(seen.join(" "), expected, "{references}");
+        assert_eq!(outcomes.join(" "), expected, "{references}");
     }
 }

@@ -9,37 +9,39 @@ use crate::scene::{HOOK, SOON, Scene};
 
 #[test]
 fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     target.behave(Behaviour::status(503));
-    scene.cli.ok(&["region", "add", "vacant"]);
+    fixture.cli.ok(&["region", "add", "vacant"]);
     let line = format!(
         "monitor add site --http {} --every 1s --regions us-east,vacant",
         target.url()
     );
-    let added = scene.cli.run(&line.split(' ').collect::<Vec<_>>());
+    let added = fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
     assert!(added.err.contains("cannot be reached"), "{added:#?}");
 
-    let within = Duration::from_secs(20) + SOON;
-    let opened = scene.receiver.wait_for(HOOK, "the outage", within, |one| {
-        one.kind() == "system.opened"
-    });
+    let timeout = Duration::from_secs(20) + SOON;
+    let opened = fixture
+        .receiver
+        .wait_for(HOOK, "the outage", timeout, |delivery| {
+            delivery.kind() == "system.opened"
+        });
     assert_eq!(opened.body["data"]["system"]["affected"], json!(["site"]));
-    let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     assert!(doctor.contains("down without a quorum: site"), "{doctor}");
-    scene.cli.ok(&["region", "unassign", "vacant"]);
-    scene.wait_for("incident.opened", "site");
+    fixture.cli.ok(&["region", "unassign", "vacant"]);
+    fixture.wait_for("incident.opened", "site");
 }
 
 #[test]
 fn a_region_is_changed_in_the_selected_monitors_and_audited() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    let run = |line: &str| scene.cli.run(&line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
     let strict = ["--regions", "us-east,eu-west", "--quorum", "2"];
-    scene.watch("strict", &target.url(), &strict);
+    fixture.watch("strict", &target.url(), &strict);
     let single = ["--regions", "us-east", "--label", "team=web"];
-    scene.watch("single", &target.url(), &single);
+    fixture.watch("single", &target.url(), &single);
 
     let rejected = run("region unassign us-east");
     assert_eq!(rejected.code, 1, "{rejected:#?}");
@@ -49,7 +51,10 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
     ] {
         assert!(rejected.err.contains(problem), "{rejected:#?}");
     }
-    assert_eq!(scene.cli.run(&["region", "replace", "us-east", ""]).code, 2);
+    assert_eq!(
+        fixture.cli.run(&["region", "replace", "us-east", ""]).code,
+        2
+    );
     let same = run("region replace us-east us-east");
     assert!(same.err.contains("regions are the same"), "{same:#?}");
     let planned = run("region replace us-east eu-west --label team=web --dry-run");
@@ -63,7 +68,7 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         "{applied:#?}"
     );
     vigilmon_tests::wait::until_a_command_says("the change is audited", SOON, || {
-        scene.cli.rows(&["audit"]).iter().any(|entry| {
+        fixture.cli.rows(&["audit"]).iter().any(|entry| {
             entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
         })
     });

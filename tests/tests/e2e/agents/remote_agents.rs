@@ -12,9 +12,9 @@ use vigilmon_tests::wait;
 use crate::scene::{EVERY, HOOK, SOON, Scene, first_answer};
 
 const REGION: &str = "sa-east";
-/// An agent is connected so soon after its coordinator's return.
+/// Time limit for an agent to reconnect after its coordinator restarts.
 const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
-/// A region without an agent is lost after a minute, and not before a start has settled.
+/// A region is lost after a minute without agents, but not during the startup grace period.
 const LOST_WITHIN: Duration = Duration::from_secs(120);
 
 #[test]
@@ -48,8 +48,8 @@ fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
     target.wait_for_hits(&REGIONS, 3, SOON);
 
     target.behave(Behaviour::status(503));
-    let opened = receiver.wait_for(HOOK, "the alert", SOON, |told| {
-        told.kind() == "incident.opened"
+    let opened = receiver.wait_for(HOOK, "the alert", SOON, |notification| {
+        notification.kind() == "incident.opened"
     });
     coordinator.process().kill();
     target.wait_for_hits(&REGIONS, 3, SOON);
@@ -58,9 +58,9 @@ fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
     assert_eq!(receiver.messages(HOOK).len(), 1, "nothing is said twice");
 
     target.behave(Behaviour::well());
-    let within = RECONNECTS_WITHIN + SOON;
-    let resolved = receiver.wait_for(HOOK, "the recovery", within, |told| {
-        told.kind() == "incident.resolved"
+    let timeout = RECONNECTS_WITHIN + SOON;
+    let resolved = receiver.wait_for(HOOK, "the recovery", timeout, |notification| {
+        notification.kind() == "incident.resolved"
     });
     assert_eq!(opened.incident(), resolved.incident());
     target.wait_for_hits(&REGIONS, 3, SOON);
@@ -70,11 +70,11 @@ fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
 
 #[test]
 fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
-    let scene = Scene::with_email();
-    let mut agent = Agent::start(&scene.up, REGION);
+    let fixture = Scene::with_email();
+    let mut agent = Agent::start(&fixture.up, REGION);
     let target = Target::start();
     let regions = "us-east,eu-west,sa-east";
-    scene.watch("site", &target.url(), &["--regions", regions]);
+    fixture.watch("site", &target.url(), &["--regions", regions]);
     target.wait_for_hits(&["us-east", "eu-west", REGION], 2, SOON);
 
     agent.process().kill();
@@ -83,59 +83,61 @@ fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
             delivery.kind() == kind && delivery.body["data"]["reason"]["code"] == "region_lost"
         }
     };
-    let opened = scene
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "region_lost", LOST_WITHIN, lost("system.opened"));
     assert!(opened.body["data"]["monitor"].is_null());
     assert_eq!(opened.body["data"]["incident"]["scope"], "system");
     let text = opened.body["data"]["reason"]["text"].as_str().unwrap();
     assert!(text.contains("SA-East"), "{text}");
-    scene.let_slots_pass(5);
+    fixture.let_slots_pass(5);
     assert_eq!(
-        scene.monitor("site")["status"],
+        fixture.monitor("site")["status"],
         "up",
         "two of three regions still say so"
     );
 
     agent.start_again();
-    scene.receiver.wait_for(
+    fixture.receiver.wait_for(
         HOOK,
         "the region is back",
         LOST_WITHIN,
         lost("system.resolved"),
     );
-    scene.let_slots_pass(3);
-    let kinds: Vec<String> = scene
+    fixture.let_slots_pass(3);
+    let kinds: Vec<String> = fixture
         .receiver
         .messages(HOOK)
         .iter()
-        .map(|told| told.kind().to_owned())
+        .map(|notification| notification.kind().to_owned())
         .collect();
     assert_eq!(kinds, ["system.opened", "system.resolved"]);
 }
 
 #[test]
 fn an_outage_that_began_during_coordinator_downtime_is_notified() {
-    let mut scene = Scene::with_email();
-    let agents = ["sa-east", "af-south"].map(|region| Agent::start(&scene.up, region));
+    let mut fixture = Scene::with_email();
+    let agents = ["sa-east", "af-south"].map(|region| Agent::start(&fixture.up, region));
     let target = Target::start();
-    scene.watch("site", &target.url(), &["--regions", "sa-east,af-south"]);
+    fixture.watch("site", &target.url(), &["--regions", "sa-east,af-south"]);
 
-    scene.up.process().kill();
+    fixture.up.process().kill();
     target.behave(Behaviour::status(503));
     target.wait_for_hits(&["sa-east", "af-south"], 3, EVERY * 20);
-    scene.restart();
-    let within = RECONNECTS_WITHIN + SOON;
-    let opened = scene.receiver.wait_for(HOOK, "the alert", within, |told| {
-        told.kind() == "incident.opened" && told.monitor() == "site"
-    });
+    fixture.restart();
+    let timeout = RECONNECTS_WITHIN + SOON;
+    let opened = fixture
+        .receiver
+        .wait_for(HOOK, "the alert", timeout, |notification| {
+            notification.kind() == "incident.opened" && notification.monitor() == "site"
+        });
     assert_eq!(opened.regions("failing"), ["af-south", "sa-east"]);
-    scene.let_slots_pass(3);
-    assert_eq!(scene.told("site"), ["incident.opened"]);
+    fixture.let_slots_pass(3);
+    assert_eq!(fixture.told("site"), ["incident.opened"]);
 
     let results = ["monitor", "results", "site", "--since", "10m"];
     wait::until_a_command_says("what they saw meanwhile is sent later", SOON, || {
-        let results = scene.cli.rows(&results);
+        let results = fixture.cli.rows(&results);
         let failed = results.iter().filter(|row| row["outcome"] == "down");
         failed.count() >= 6
     });
@@ -144,10 +146,10 @@ fn an_outage_that_began_during_coordinator_downtime_is_notified() {
 
 #[test]
 fn a_revoked_agent_is_disconnected() {
-    let scene = Scene::start();
-    let mut agent = Agent::start(&scene.up, REGION);
+    let fixture = Scene::start();
+    let mut agent = Agent::start(&fixture.up, REGION);
     let of_region = || {
-        let agents = scene.cli.rows(&["agent", "list"]);
+        let agents = fixture.cli.rows(&["agent", "list"]);
         agents.into_iter().find(|row| row["region"] == REGION)
     };
     let row = wait::until("the agent is listed", SOON, of_region);
@@ -155,19 +157,19 @@ fn a_revoked_agent_is_disconnected() {
         of_region().is_some_and(|row| row["state"] == "connected")
     });
 
-    let tokens = scene.cli.rows(&["agent", "token", "list"]);
+    let tokens = fixture.cli.rows(&["agent", "token", "list"]);
     let token = tokens
         .iter()
         .find(|token| token["region"] == REGION)
         .unwrap();
-    scene
+    fixture
         .cli
         .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
     wait::until_a_command_says("it is out", SOON, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
     agent.start_again();
-    scene.let_slots_pass(5);
+    fixture.let_slots_pass(5);
     assert!(
         of_region().is_none_or(|now| now["state"] != "connected"),
         "{row:#}"
@@ -178,10 +180,10 @@ fn a_revoked_agent_is_disconnected() {
 fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
     /// Also the time that this test has to send its signal.
     const TIMEOUT: Duration = Duration::from_secs(5);
-    /// Marks the one request that is never answered.
+    /// Marks the one request that gets no response.
     const HELD: u16 = 202;
-    let scene = Scene::with_email();
-    let mut agent = Agent::start(&scene.up, REGION);
+    let fixture = Scene::with_email();
+    let mut agent = Agent::start(&fixture.up, REGION);
     let target = Target::start();
     let (url, timeout) = (target.url(), format!("{}s", TIMEOUT.as_secs()));
     let add = [
@@ -197,23 +199,23 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
         "--timeout",
         &timeout,
     ];
-    scene.cli.ok(&add);
-    scene.wait_for_status("site", "up");
+    fixture.cli.ok(&add);
+    fixture.wait_for_status("site", "up");
 
     let held = Behaviour {
         status: HELD,
         ..Behaviour::silent()
     };
     target.behave_once_in(REGION, held);
-    let asked = wait::until("a check is under way", SOON, || first_answer(&target, HELD));
+    let requested_at = wait::until("a check is under way", SOON, || first_answer(&target, HELD));
     agent.process().signal(Signal::STOP);
     wait::until_true("its timeout has passed", SOON, || {
-        asked.elapsed() > TIMEOUT + EVERY
+        requested_at.elapsed() > TIMEOUT + EVERY
     });
     agent.process().signal(Signal::CONT);
 
     let results = || {
-        scene
+        fixture
             .cli
             .rows(&["monitor", "results", "site", "--since", "10m"])
     };
@@ -224,20 +226,20 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
         })
     });
     target.wait_for_hits(&[REGION], 1, SOON);
-    scene.wait_for_status("site", "up");
+    fixture.wait_for_status("site", "up");
     let rows = results();
     assert!(rows.iter().all(|row| row["outcome"] != "down"), "{rows:#?}");
-    assert_eq!(scene.told("site"), Vec::<String>::new());
+    assert_eq!(fixture.told("site"), Vec::<String>::new());
 }
 
 #[test]
 fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let start = |n: usize| {
         let name = format!("pod-{n}");
-        let agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", &name)]);
+        let agent = Agent::start_with(&fixture.up, REGION, &[("VIGILMON_NAME", &name)]);
         wait::until_a_command_says("the new agent is connected", SOON, || {
-            let agents = scene.cli.rows(&["agent", "list"]);
+            let agents = fixture.cli.rows(&["agent", "list"]);
             let mut named = agents.iter().filter(|row| row["name"] == name.as_str());
             named.any(|row| row["state"] == "connected")
         });
@@ -250,8 +252,8 @@ fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names
         let timing = ["--every", "5s", "--timeout", "5s", "--regions", REGION];
         let url = target.url();
         let add = ["monitor", "add", name, "--http", &url];
-        scene.cli.ok(&[&add[..], &timing].concat());
-        scene.wait_for_status(name, "up");
+        fixture.cli.ok(&[&add[..], &timing].concat());
+        fixture.wait_for_status(name, "up");
     }
     for (n, signal) in (1..).zip([Signal::TERM, Signal::KILL, Signal::TERM, Signal::KILL]) {
         let mut old = std::mem::replace(&mut agent, start(n));
@@ -260,15 +262,15 @@ fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names
     }
     target.behave(Behaviour::status(503));
     for name in monitors {
-        scene.wait_for("incident.opened", name);
-        assert_eq!(scene.told(name), ["incident.opened"]);
+        fixture.wait_for("incident.opened", name);
+        assert_eq!(fixture.told(name), ["incident.opened"]);
     }
 }
 
 #[test]
 fn doctor_reports_agents_that_share_a_name_and_token() {
-    let scene = Scene::with_email();
-    let mut agent = Agent::start_with(&scene.up, REGION, &[("VIGILMON_NAME", "twin")]);
+    let fixture = Scene::with_email();
+    let mut agent = Agent::start_with(&fixture.up, REGION, &[("VIGILMON_NAME", "twin")]);
     wait::until_true("the first process is connected", SOON, || {
         agent.process().log().contains("session established")
     });
@@ -277,7 +279,7 @@ fn doctor_reports_agents_that_share_a_name_and_token() {
         // The displaced process exits, and its supervisor would start another.
         std::mem::replace(&mut agent, twin).process().wait(SOON);
     }
-    let report = scene.cli.run(&["doctor"]).out;
+    let report = fixture.cli.run(&["doctor"]).out;
     assert!(
         report.contains("several processes run as twin in sa-east"),
         "{report}"

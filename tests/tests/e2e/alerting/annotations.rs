@@ -20,11 +20,11 @@ fn annotations(object: &Value) -> [Option<&str>; 2] {
 
 #[test]
 fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
-    let (mut scene, site) = (Scene::with_email(), Target::start());
-    scene.watch("shop", &site.url(), &FLAGS);
+    let (mut fixture, site) = (Scene::with_email(), Target::start());
+    fixture.watch("shop", &site.url(), &FLAGS);
     let job = ["heartbeat", "add", "job", "--every", "1h"];
-    let ping = scene.cli.ok(&[&job[..], &FLAGS].concat());
-    scene.cli.ok(&[
+    let ping = fixture.cli.ok(&[&job[..], &FLAGS].concat());
+    fixture.cli.ok(&[
         "status-page",
         "add",
         "acme",
@@ -38,12 +38,12 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
 
     let mut incidents = Vec::new();
     for (kind, name) in [("monitor", "shop"), ("heartbeat", "job")] {
-        let opened = scene.wait_for("incident.opened", name);
+        let opened = fixture.wait_for("incident.opened", name);
         let sent = annotations(&opened.body["data"]["monitor"]);
         assert_eq!(sent, [Some(DESCRIPTION), Some(RUNBOOK)]);
         incidents.push((kind, name, opened.incident().to_owned()));
     }
-    let mail = scene.wait_for_mail("DOWN: ", "(shop)");
+    let mail = fixture.wait_for_mail("DOWN: ", "(shop)");
     let (text, html) = (mail.text.unwrap(), mail.html.unwrap());
     assert!(
         text.contains("Description: @oncall: <b>zebra</b>"),
@@ -59,7 +59,7 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         "{html}"
     );
 
-    let page = scene.up.url("/status/acme");
+    let page = fixture.up.url("/status/acme");
     wait::until_true("the status page shows the outages", SOON, || {
         let feed = get(&format!("{page}/feed.atom")).unwrap().body;
         feed.contains("shop") && feed.contains("job")
@@ -71,22 +71,22 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     }
 
     for (kind, name, incident) in &incidents {
-        scene
+        fixture
             .cli
             .ok(&[kind, "edit", name, "--description", "Edited"]);
         wait::until_a_command_says("the open incident follows the edit", SOON, || {
-            let shown = scene.cli.json(&["incident", "show", incident]);
+            let shown = fixture.cli.json(&["incident", "show", incident]);
             shown["monitor"]["description"] == "Edited"
         });
-        assert_eq!(scene.cli.json(&[kind, "show", name])["status"], "down");
-        scene.cli.ok(&[kind, "remove", name]);
+        assert_eq!(fixture.cli.json(&[kind, "show", name])["status"], "down");
+        fixture.cli.ok(&[kind, "remove", name]);
     }
-    scene.restart();
-    let viewer = Visit::begin(&scene.up, "viewer");
+    fixture.restart();
+    let viewer = Visit::begin(&fixture.up, "viewer");
     for (_, _, incident) in &incidents {
         let page = viewer.look(&format!("/incidents/{incident}")).body;
         assert!(page.contains(">Edited<") && page.contains("wiki.example.com/zebra"));
-        let shown = scene.cli.json(&["incident", "show", incident]);
+        let shown = fixture.cli.json(&["incident", "show", incident]);
         assert_eq!(
             annotations(&shown["monitor"]),
             [Some("Edited"), Some(RUNBOOK)]
@@ -147,7 +147,7 @@ fn every_interface_sets_keeps_and_clears_annotations() {
         expect(both);
 
         let form = format!("{path}/edit");
-        let submit = |typed: &[(&str, &str)]| editor.send_form(&form, &editor.look(&form), typed);
+        let submit = |fields: &[(&str, &str)]| editor.send_form(&form, &editor.look(&form), fields);
         let etag = rest.get(&path).data(200)["etag"].clone();
         let as_a_browser_sends_it = DESCRIPTION.replace('\n', "\r\n");
         assert_eq!(

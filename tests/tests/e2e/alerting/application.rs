@@ -8,10 +8,10 @@ use vigilmon_tests::wait;
 
 use crate::scene::{EVERY, SOON, Scene, close, duration, place};
 
-/// Paths of what depends on database and cache.
+/// The endpoints that depend on the database and the cache.
 const DEPENDENT: [&str; 2] = ["/health", "/health/ready"];
 
-/// Both applications, beside each other on the same databases.
+/// Two applications that share the same databases.
 struct Applications {
     named: [(&'static str, Application); 2],
     databases: Databases,
@@ -28,7 +28,7 @@ impl Applications {
         }
     }
 
-    /// Each path of each of them: the name of its monitor, and its URL.
+    /// Returns a monitor name and URL for each path of each application.
     fn places(&self, paths: &[&str]) -> Vec<(String, String)> {
         let each = self.named.iter();
         each.flat_map(|(name, application)| {
@@ -44,19 +44,19 @@ impl Applications {
     }
 
     #[track_caller]
-    fn expect(&self, status: u16, word: &str) {
+    fn expect(&self, status: u16, health: &str) {
         for (name, application) in &self.named {
             for path in DEPENDENT {
-                let what = format!("{path} of {name} answers {status} {word}");
+                let what = format!("{path} of {name} answers {status} {health}");
                 wait::until_true(&what, SOON, || {
-                    let answer = application.get(path);
-                    let answer = answer.expect("it answers within its own timeouts");
-                    answer.status == status && says(&answer.body, word)
+                    let response = application.get(path);
+                    let response = response.expect("it answers within its own timeouts");
+                    response.status == status && says(&response.body, health)
                 });
             }
             let report = application.get("/health/report").unwrap();
             assert!(
-                report.status == 200 && says(&report.body, word),
+                report.status == 200 && says(&report.body, health),
                 "{report:?}"
             );
             assert_eq!(application.get("/health/live").unwrap().status, 200);
@@ -64,8 +64,8 @@ impl Applications {
     }
 }
 
-fn says(body: &str, word: &str) -> bool {
-    body.contains(&format!(r#""status":"{word}""#))
+fn says(body: &str, health: &str) -> bool {
+    body.contains(&format!(r#""status":"{health}""#))
 }
 
 #[test]
@@ -102,55 +102,56 @@ fn a_stopped_cache_causes_one_alert_and_one_recovery_per_channel() {
 
 fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
     let mut applications = Applications::start();
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let dependent = applications.places(&DEPENDENT);
     let live = applications.places(&["/health/live"]);
     for (name, url) in dependent.iter().chain(&live) {
-        scene.watch(name, url, &[]);
+        fixture.watch(name, url, &[]);
     }
-    scene.let_slots_pass(2);
-    assert_eq!(scene.messages(), 0, "all is well so far");
+    fixture.let_slots_pass(2);
+    assert_eq!(fixture.messages(), 0, "all is well so far");
 
     let broken = Instant::now();
     break_it(&mut applications.databases);
     for (name, url) in &dependent {
-        it_says_what_is_down(&scene.wait_for("incident.opened", name));
-        let mail = scene.wait_for_mail("DOWN: ", &place(url));
+        it_says_what_is_down(&fixture.wait_for("incident.opened", name));
+        let mail = fixture.wait_for_mail("DOWN: ", &place(url));
         let text = mail.text.unwrap();
         assert!(text.contains("503 Service Unavailable"), "{text}");
         assert!(text.contains("of 3"), "how many regions agree: {text}");
     }
-    // Over ten seconds, or the recoveries would make a storm with these mails and come as a summary.
-    scene.let_slots_pass(12);
+    // Wait over ten seconds. Otherwise the recoveries would form a storm with these emails and be
+    // sent as a digest.
+    fixture.let_slots_pass(12);
 
     mend_it(&mut applications.databases);
-    let mended = Instant::now();
+    let restored = Instant::now();
     for (name, url) in &dependent {
-        let resolved = scene.wait_for("incident.resolved", name);
+        let resolved = fixture.wait_for("incident.resolved", name);
         assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");
-        let real = mended.duration_since(broken);
+        let real = restored.duration_since(broken);
         close(
             duration(&resolved),
             real,
             EVERY * 2 + Duration::from_secs(1),
         );
-        scene.wait_for_mail("UP: ", &place(url));
+        fixture.wait_for_mail("UP: ", &place(url));
     }
 
-    scene.let_slots_pass(3);
+    fixture.let_slots_pass(3);
     for (name, url) in &dependent {
-        let told = scene.told(name);
-        assert_eq!(told, ["incident.opened", "incident.resolved"], "{name}");
-        // `/health` is also how `/health/ready` begins.
-        let both = if url.ends_with("/health") { 4 } else { 2 };
-        let mailed = scene.mailed(&place(url));
-        assert_eq!(mailed.len(), both, "{mailed:?}");
+        let events = fixture.told(name);
+        assert_eq!(events, ["incident.opened", "incident.resolved"], "{name}");
+        // `/health` also matches the emails about `/health/ready`.
+        let expected = if url.ends_with("/health") { 4 } else { 2 };
+        let mailed = fixture.mailed(&place(url));
+        assert_eq!(mailed.len(), expected, "{mailed:?}");
     }
     for (name, _) in &live {
-        assert_eq!(scene.told(name), [""; 0], "it never depended on them");
-        assert_eq!(scene.monitor(name)["status"], "up");
+        assert_eq!(fixture.told(name), [""; 0], "it never depended on them");
+        assert_eq!(fixture.monitor(name)["status"], "up");
     }
-    let open = scene.cli.rows(&["incident", "list", "--open"]);
+    let open = fixture.cli.rows(&["incident", "list", "--open"]);
     assert!(open.is_empty(), "{open:?}");
 }
 

@@ -1,4 +1,4 @@
-//! `vigilmon channel edit`
+//! Tests of `vigilmon channel edit`.
 
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::receiver::{Receiver, SECRET};
@@ -97,8 +97,8 @@ fn an_edit_changes_only_what_is_given_and_a_new_host_needs_the_secrets_again() {
 
 #[test]
 fn webhook_email_and_telegram_channels_can_be_edited_and_change_their_type() {
-    let (scene, receiver, services) = (Scene::with_email(), Receiver::start(), Services::start());
-    let cli = &scene.cli;
+    let (fixture, receiver, services) = (Scene::with_email(), Receiver::start(), Services::start());
+    let cli = &fixture.cli;
     let (old, new) = (receiver.url("old"), receiver.url("new"));
     let header = format!("--header Authorization:{CANARY}");
     ok(

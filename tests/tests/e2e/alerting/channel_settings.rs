@@ -124,11 +124,11 @@ fn the_hint_for_a_private_ca_leads_to_a_trusted_connection() {
 
 #[test]
 fn removing_a_channel_lists_the_open_incidents_that_it_was_notified_of() {
-    let (scene, target) = (Scene::start(), Target::start());
-    scene.watch("shop", &target.url(), &[]);
+    let (fixture, target) = (Scene::start(), Target::start());
+    fixture.watch("shop", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "shop");
-    let removed = scene.cli.run(&["channel", "remove", HOOK]);
+    fixture.wait_for("incident.opened", "shop");
+    let removed = fixture.cli.run(&["channel", "remove", HOOK]);
     let warning = format!("warning: channel {HOOK} was notified of 1 open incident (shop)");
     assert!(
         removed.code == 0 && removed.err.contains(&warning),

@@ -13,12 +13,12 @@ use vigilmon_tests::wait;
 
 use crate::scene::{SOON, Scene, place};
 
-/// In every secret of the two receivers.
+/// Part of every secret of the two mocks.
 const CANARY: &str = "canary5f1c";
 /// Longer than any back-off after a first failure.
 const LIMIT: Duration = Duration::from_secs(12);
 
-/// A running Vigilmon whose channels are one of each service.
+/// A running Vigilmon with one Slack and one Discord channel.
 struct Chat {
     up: Up,
     cli: Cli,
@@ -51,12 +51,12 @@ impl Chat {
         chat
     }
 
-    /// Ends the site.
+    /// Makes the target return 503.
     fn fail(&self) {
         self.target.behave(Behaviour::status(503));
     }
 
-    /// Nothing that was sent was more than the services take.
+    /// Asserts that both services accepted every request.
     #[track_caller]
     fn nothing_was_refused(&self) {
         for post in self.slack.posts() {
@@ -74,34 +74,34 @@ fn an_incident_and_its_resolution_arrive_with_their_details() {
     chat.fail();
     let place = place(&chat.target.url());
     let slack = chat.slack.wait_for("🔴 DOWN: ", SOON);
-    let said = slack.blocks();
+    let content = slack.blocks();
     let incident = chat.cli.rows(&["incident", "list"]);
     let link = chat.up.url(&format!(
         "/incidents/{}",
         incident[0]["id"].as_str().unwrap()
     ));
     for fact in [&*place, "503 Service Unavailable", " of 3", " UTC", &link] {
-        assert!(said.contains(fact), "{fact}: {said}");
+        assert!(content.contains(fact), "{fact}: {content}");
         assert!(slack.text().contains(fact), "{fact}: {slack:?}");
     }
-    // Two regions decide, whichever they are.
+    // Any two regions can form the quorum.
     let regions = ["US-East", "EU-West", "AP-Southeast"].into_iter();
-    let failing = regions.filter(|region| said.contains(region)).count();
-    assert!(failing >= 2, "{said}");
+    let failing = regions.filter(|region| content.contains(region)).count();
+    assert!(failing >= 2, "{content}");
     let discord = chat.discord.wait_for("🔴 DOWN: ", SOON);
     assert!(discord.title().contains(&place), "{discord:?}");
     assert_eq!(discord.field("Reason"), "503 Service Unavailable");
     assert!(discord.field("Failing").ends_with(" of 3"), "{discord:?}");
     assert_eq!(discord.field("Link"), link);
 
-    // Whatever people write, it calls nobody and fits.
+    // User text must not trigger mentions or exceed the size limits.
     let note = "<!channel> @everyone @all **[x](https://evil.example)** ".repeat(35);
     let id = incident[0]["id"].as_str().unwrap();
     chat.cli.ok(&["incident", "ack", id, "--note", &note]);
     let slack = chat.slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
-    for call in ["<!channel>", "@everyone", "@all", "]("] {
-        assert!(!slack.blocks().contains(call), "{slack:?}");
-        assert!(!slack.text().contains(call), "{slack:?}");
+    for markup in ["<!channel>", "@everyone", "@all", "]("] {
+        assert!(!slack.blocks().contains(markup), "{slack:?}");
+        assert!(!slack.text().contains(markup), "{slack:?}");
     }
     let discord = chat.discord.wait_for("⚪ ACKNOWLEDGED: ", SOON);
     assert!(
@@ -142,9 +142,9 @@ fn retry_after_from_a_chat_service_is_respected() {
         "the first attempt is listed, and that it waits",
         LIMIT,
         || {
-            let tried = chat.cli.rows(&["channel", "deliveries", "team"]);
+            let deliveries = chat.cli.rows(&["channel", "deliveries", "team"]);
             let says = |row: usize, field: &str, text: &str| {
-                tried.get(row).is_some_and(|row| row[field] == text)
+                deliveries.get(row).is_some_and(|row| row[field] == text)
             };
             says(0, "result", "waiting") && says(1, "detail", "HTTP 429: rate_limited")
         },
@@ -169,8 +169,8 @@ fn discord_retry_delays_are_correct_in_every_api_version() {
     chat.fail();
     wait::until_true("both channels have the message", LIMIT + SOON, || {
         let posts = chat.discord.posts();
-        let taken = posts.iter().filter(|post| post.status == 200);
-        let versions: Vec<Option<u32>> = taken.map(|post| post.version).collect();
+        let accepted = posts.iter().filter(|post| post.status == 200);
+        let versions: Vec<Option<u32>> = accepted.map(|post| post.version).collect();
         versions.contains(&None) && versions.contains(&Some(10))
     });
 }
@@ -182,8 +182,8 @@ fn a_deleted_webhook_disables_its_channel() {
     chat.fail();
     wait::until_a_command_says("the channel is off, and why", SOON, || {
         let shown = chat.cli.json(&["channel", "show", "guild"]);
-        let why = shown["disabled"].as_str().unwrap_or_default();
-        why.contains("Unknown Webhook (code 10015)")
+        let reason = shown["disabled"].as_str().unwrap_or_default();
+        reason.contains("Unknown Webhook (code 10015)")
     });
     assert_eq!(chat.discord.posts().len(), 1, "it is not tried again");
 }
@@ -197,20 +197,20 @@ fn a_rejection_quotes_the_service_and_omits_the_url() {
         .ok(&["channel", "add", "wrong-team", "--slack", &slack]);
     chat.cli
         .ok(&["channel", "add", "wrong-guild", "--discord", &discord]);
-    for (name, said) in [
+    for (name, expected) in [
         ("wrong-team", "HTTP 404: no_service"),
         ("wrong-guild", "HTTP 404: Unknown Webhook (code 10015)"),
     ] {
         let done = chat.cli.run(&["channel", "test", name]);
         assert_eq!(done.code, 1, "{done:#?}");
         assert!(
-            done.err.contains(said) && !done.err.contains(CANARY),
+            done.err.contains(expected) && !done.err.contains(CANARY),
             "{done:#?}"
         );
-        let tried = chat.cli.rows(&["channel", "deliveries", name]);
+        let deliveries = chat.cli.rows(&["channel", "deliveries", name]);
         assert_eq!(
-            (&tried[0]["detail"], &tried[0]["result"]),
-            (&said.into(), &"dead".into())
+            (&deliveries[0]["detail"], &deliveries[0]["result"]),
+            (&expected.into(), &"dead".into())
         );
     }
     let done = chat.cli.ok(&["channel", "test", "team"]);
@@ -246,10 +246,10 @@ fn an_undeliverable_slack_notification_goes_to_the_fallback() {
 
 #[test]
 fn the_documented_channel_examples_work() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (slack, discord) = (Slack::start(), Discord::start());
     let reader = Reader::new();
-    reader.link(&scene.up.data(), "vigilmon-data");
+    reader.link(&fixture.up.data(), "vigilmon-data");
     let mut printed = String::new();
     let services = Services::start();
     let pages = ["alerting/channels.md", "alerting/delivery.md"];
@@ -274,11 +274,11 @@ fn the_documented_channel_examples_work() {
             .replace("https://discord.com/api/webhooks/1234/XXXX", &discord.url())
             .replace(
                 "https://tickets.example.com/vigilmon",
-                &scene.receiver.url("tickets"),
+                &fixture.receiver.url("tickets"),
             )
             .replace(
                 "https://pager.example.com/vigilmon",
-                &scene.receiver.url("pager"),
+                &fixture.receiver.url("pager"),
             );
         printed.push_str(&reader.types(&lines));
     }

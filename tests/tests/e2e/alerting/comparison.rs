@@ -105,9 +105,9 @@ fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash(
 
 #[test]
 fn a_regional_tls_failure_shows_the_certificate_that_each_region_received() {
-    let (authority, folder) = (Authority::new(), tempfile::tempdir().unwrap());
-    let server = TlsServer::start(&authority.issue(folder.path(), |_| {}));
-    let ca = folder.path().join("ca.pem");
+    let (authority, directory) = (Authority::new(), tempfile::tempdir().unwrap());
+    let server = TlsServer::start(&authority.issue(directory.path(), |_| {}));
+    let ca = directory.path().join("ca.pem");
     fs::write(&ca, authority.pem()).unwrap();
     let up = Up::start(&Options::new().env("SSL_CERT_FILE", ca.to_str().unwrap()));
     let _without_the_ca = Agent::start(&up, "office");

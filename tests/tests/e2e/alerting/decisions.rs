@@ -13,59 +13,59 @@ use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
 #[test]
 fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() {
     const HOLD: [&str; 2] = ["--flap-hold", "15s"];
-    let mut scene = Scene::with_email_and(|options, _| options.args(&HOLD));
+    let mut fixture = Scene::with_email_and(|options, _| options.args(&HOLD));
     let site = Target::start();
-    scene.watch("site", &site.url(), &[]);
-    let mut turns = Vec::new();
+    fixture.watch("site", &site.url(), &[]);
+    let mut changed_at = Vec::new();
     for outage in 1..=8 {
         for (status, vote) in [(503, "down"), (200, "up")] {
             site.behave(Behaviour::status(status));
-            turns.push(Instant::now());
+            changed_at.push(Instant::now());
             wait::until_a_command_says("all regions see it", SOON, || {
-                let shown = scene.monitor("site");
+                let shown = fixture.monitor("site");
                 shown["regions"]
                     .as_array()
                     .unwrap()
                     .iter()
                     .all(|region| region["vote"] == vote)
             });
-            scene.let_slots_pass(2);
+            fixture.let_slots_pass(2);
         }
         if outage == 5 {
-            scene.up.process().kill();
-            scene.up.start_again(&options(scene.mail()).args(&HOLD));
+            fixture.up.process().kill();
+            fixture.up.start_again(&options(fixture.mail()).args(&HOLD));
         }
     }
-    let shown = scene.cli.ok(&["monitor", "show", "site"]);
+    let shown = fixture.cli.ok(&["monitor", "show", "site"]);
     assert!(shown.contains("flapping: up since"), "{shown}");
-    let page = Visitor::operator(&scene.up)
+    let page = Visitor::operator(&fixture.up)
         .get("/monitors/site")
         .expect(200);
     page.shows(" UTC; the incident resolves at ")
         .shows("median of regions");
     assert!(
-        scene
+        fixture
             .cli
             .ok(&["monitor", "list"])
             .contains("3 up, flapping")
     );
-    let open = scene.monitor("site")["incident"].clone();
+    let open = fixture.monitor("site")["incident"].clone();
     assert!(
-        scene
+        fixture
             .cli
             .ok(&["incident", "show", open.as_str().unwrap()])
             .contains("Flapping      up since")
     );
 
-    let end = scene
+    let end = fixture
         .receiver
-        .wait_for(HOOK, "the last end", SOON * 2, |told| {
-            told.body["data"]["incident"]["up_seconds"].is_number()
+        .wait_for(HOOK, "the last end", SOON * 2, |delivery| {
+            delivery.body["data"]["incident"]["up_seconds"].is_number()
         });
-    let messages = scene.receiver.messages(HOOK);
+    let messages = fixture.receiver.messages(HOOK);
     let kinds: Vec<_> = messages
         .iter()
-        .map(|told| &told.body["data"]["transition"]["kind"])
+        .map(|delivery| &delivery.body["data"]["transition"]["kind"])
         .collect();
     assert_eq!(
         kinds,
@@ -73,16 +73,16 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
             "opened", "resolved", "opened", "resolved", "opened", "flapping", "resolved"
         ]
     );
-    assert!(end.at >= turns[15] + Duration::from_secs(15));
-    close(duration(&end), turns[15] - turns[4], EVERY * 2);
+    assert!(end.at >= changed_at[15] + Duration::from_secs(15));
+    close(duration(&end), changed_at[15] - changed_at[4], EVERY * 2);
     let up = end.body["data"]["incident"]["up_seconds"].as_f64().unwrap();
-    let truly_up = turns[5..]
+    let actual_up = changed_at[5..]
         .chunks_exact(2)
         .map(|pair| pair[1] - pair[0])
         .sum();
-    close(Duration::from_secs_f64(up), truly_up, EVERY * 3);
+    close(Duration::from_secs_f64(up), actual_up, EVERY * 3);
     let mail = wait::until("the last mail", SOON, || {
-        let mut texts = scene
+        let mut texts = fixture
             .mail()
             .messages()
             .into_iter()
@@ -97,8 +97,8 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
 
 #[test]
 fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
-    let mut scene = Scene::with_email();
-    scene.cli.ok(&[
+    let mut fixture = Scene::with_email();
+    fixture.cli.ok(&[
         "route",
         "add",
         "all",
@@ -121,58 +121,63 @@ fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
             "--quorum",
             quorum,
         ];
-        scene.watch(name, &format!("http://{name}.example.com/"), &flags);
+        fixture.watch(name, &format!("http://{name}.example.com/"), &flags);
     }
 
     sites.behave_in("us-east", Behaviour::status(403));
-    let told = scene
+    let delivery = fixture
         .receiver
         .wait_for(HOOK, "a quarantine", SOON, |_| true);
-    assert_eq!(told.body["data"]["reason"]["code"], "region_quarantined");
     assert_eq!(
-        told.body["data"]["system"]["affected"],
+        delivery.body["data"]["reason"]["code"],
+        "region_quarantined"
+    );
+    assert_eq!(
+        delivery.body["data"]["system"]["affected"],
         serde_json::json!(names)
     );
-    scene.restart();
-    scene.let_slots_pass(12);
-    let shown = scene.cli.ok(&["monitor", "show", "a"]);
+    fixture.restart();
+    fixture.let_slots_pass(12);
+    let shown = fixture.cli.ok(&["monitor", "show", "a"]);
     assert!(shown.contains("the region is quarantined"), "{shown}");
-    let agents = Visitor::operator(&scene.up).get("/agents");
-    let agents = agents.shows("Quarantined:").shows(told.incident());
+    let agents = Visitor::operator(&fixture.up).get("/agents");
+    let agents = agents.shows("Quarantined:").shows(delivery.incident());
     let position = |id: &str| agents.body.find(&format!("id=\"{id}\"")).unwrap();
     assert!(position("r-us-east") < position("r-eu-west"));
-    assert_eq!(scene.receiver.messages(HOOK).len(), 1);
+    assert_eq!(fixture.receiver.messages(HOOK).len(), 1);
 
     sites.behave(Behaviour::status(503));
     assert_eq!(
-        scene.wait_for("incident.opened", "a").regions("abstaining"),
+        fixture
+            .wait_for("incident.opened", "a")
+            .regions("abstaining"),
         ["us-east"]
     );
     assert_eq!(
-        scene
+        fixture
             .wait_for("incident.opened", "e")
             .regions("failing")
             .len(),
         3
     );
 
-    scene
+    fixture
         .cli
-        .ok(&["incident", "resolve", told.incident(), "--force"]);
-    assert_eq!(scene.monitor("a")["regions"][2]["vote"], "down");
-    scene.wait_for_mail("SYSTEM CLOSED: ", "US-East is quarantined");
+        .ok(&["incident", "resolve", delivery.incident(), "--force"]);
+    assert_eq!(fixture.monitor("a")["regions"][2]["vote"], "down");
+    fixture.wait_for_mail("SYSTEM CLOSED: ", "US-East is quarantined");
 }
 
 #[test]
 fn advice_and_detection_time_are_printed_as_documented() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let site = Target::start();
-    let added = scene
+    let added = fixture
         .cli
         .run(&["monitor", "add", "shop", "--http", &site.url()]);
     assert_eq!(added.err, "");
     wait::until_a_command_says("the promise", SOON, || {
-        scene
+        fixture
             .cli
             .ok(&["monitor", "show", "shop"])
             .contains("an outage is reported within 35s\n")
@@ -183,12 +188,12 @@ fn advice_and_detection_time_are_printed_as_documented() {
         .skip(1)
     {
         let (command, shown) = example.split_once('\n').unwrap();
-        let done = scene.cli.run(&command.split(' ').collect::<Vec<_>>());
+        let done = fixture.cli.run(&command.split(' ').collect::<Vec<_>>());
         assert_eq!(done.out, "saved shop\n");
         assert_eq!(done.out + &done.err, shown);
     }
 
-    let added = scene.cli.run(&[
+    let added = fixture.cli.run(&[
         "monitor",
         "add",
         "two",
@@ -203,7 +208,7 @@ fn advice_and_detection_time_are_printed_as_documented() {
             .starts_with("warning: two: all regions must agree"),
         "{added:?}"
     );
-    let file = scene.up.folder().join("monitors.yaml");
+    let file = fixture.up.folder().join("monitors.yaml");
     let monitors = ["a", "b"].map(|name| {
         format!(
             "- {{name: {name}, quorum: any, http: {{url: '{}'}}}}\n",
@@ -211,7 +216,12 @@ fn advice_and_detection_time_are_printed_as_documented() {
         )
     });
     std::fs::write(&file, format!("monitors:\n{}", monitors.concat())).unwrap();
-    let apply = || scene.cli.run(&["apply", "-f", file.to_str().unwrap()]).err;
+    let apply = || {
+        fixture
+            .cli
+            .run(&["apply", "-f", file.to_str().unwrap()])
+            .err
+    };
     let first = apply();
     assert!(
         first.starts_with("warning: a, b: with quorum `any` and `failures 1`"),

@@ -13,19 +13,19 @@ use crate::scene::{EVERY, HOOK, MAIL, SOON, Scene, first_answer, wall};
 
 #[test]
 fn a_failed_delivery_is_retried_with_the_same_notification() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    scene.receiver.behave(HOOK, Manner::Status(500));
+    fixture.watch("site", &target.url(), &[]);
+    fixture.receiver.behave(HOOK, Manner::Status(500));
 
     target.behave(Behaviour::status(503));
     wait::until_true("a first attempt", SOON, || {
-        !scene.receiver.attempts(HOOK).is_empty()
+        !fixture.receiver.attempts(HOOK).is_empty()
     });
-    scene.receiver.behave(HOOK, Manner::Accept);
-    let opened = scene.wait_for("incident.opened", "site");
+    fixture.receiver.behave(HOOK, Manner::Accept);
+    let opened = fixture.wait_for("incident.opened", "site");
 
-    let attempts = scene.receiver.attempts(HOOK);
+    let attempts = fixture.receiver.attempts(HOOK);
     assert!(attempts.len() >= 2);
     for attempt in &attempts {
         assert_eq!((&attempt.id, &attempt.raw), (&opened.id, &opened.raw));
@@ -34,28 +34,28 @@ fn a_failed_delivery_is_retried_with_the_same_notification() {
 
 #[test]
 fn a_redirect_is_not_followed() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    scene.receiver.behave(HOOK, Manner::Redirect);
+    fixture.watch("site", &target.url(), &[]);
+    fixture.receiver.behave(HOOK, Manner::Redirect);
 
     target.behave(Behaviour::status(503));
     wait::until_true("a first attempt", SOON, || {
-        !scene.receiver.attempts(HOOK).is_empty()
+        !fixture.receiver.attempts(HOOK).is_empty()
     });
-    scene.let_slots_pass(3);
-    assert!(scene.receiver.attempts("elsewhere").is_empty());
+    fixture.let_slots_pass(3);
+    assert!(fixture.receiver.attempts("elsewhere").is_empty());
 }
 
 #[test]
 fn a_channel_that_hangs_does_not_hold_up_the_other() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    scene.receiver.behave(HOOK, Manner::Hang);
+    fixture.watch("site", &target.url(), &[]);
+    fixture.receiver.behave(HOOK, Manner::Hang);
 
     target.behave(Behaviour::status(503));
-    let mail = scene.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
+    let mail = fixture.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
     let broken = wall(first_answer(&target, 503).unwrap());
     let took = mail.received_at - broken.as_secs_f64();
     assert!(took < (EVERY * 8).as_secs_f64(), "{took} s");
@@ -63,36 +63,36 @@ fn a_channel_that_hangs_does_not_hold_up_the_other() {
 
 #[test]
 fn a_test_message_reaches_the_channel_and_opens_no_incident() {
-    let scene = Scene::with_email();
-    scene.cli.ok(&["channel", "test", HOOK]);
-    let message = scene
+    let fixture = Scene::with_email();
+    fixture.cli.ok(&["channel", "test", HOOK]);
+    let message = fixture
         .receiver
         .wait_for(HOOK, "a test", SOON, |delivery| delivery.kind() == "test");
     assert!(message.body["data"]["incident"].is_null());
-    assert_eq!(scene.cli.rows(&["incident", "list"]).len(), 0);
+    assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
 
 #[test]
 fn retry_after_from_a_webhook_is_respected() {
     const WAIT: u64 = 12;
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    scene.receiver.behave(HOOK, Manner::Busy(WAIT));
+    fixture.watch("site", &target.url(), &[]);
+    fixture.receiver.behave(HOOK, Manner::Busy(WAIT));
 
     target.behave(Behaviour::status(503));
     wait::until_true("a first attempt", SOON, || {
-        !scene.receiver.attempts(HOOK).is_empty()
+        !fixture.receiver.attempts(HOOK).is_empty()
     });
-    scene.receiver.behave(HOOK, Manner::Accept);
+    fixture.receiver.behave(HOOK, Manner::Accept);
     let limit = Duration::from_secs(WAIT);
-    scene
+    fixture
         .receiver
         .wait_for(HOOK, "the message", limit + SOON, |delivery| {
             delivery.kind() == "incident.opened"
         });
-    let attempts = scene.receiver.attempts(HOOK);
-    // No back-off after a first failure is as long.
+    let attempts = fixture.receiver.attempts(HOOK);
+    // This is longer than any backoff after a first failure.
     assert!(attempts[1].at - attempts[0].at >= limit, "{attempts:?}");
     assert_eq!(
         (&attempts[0].id, &attempts[0].raw),
@@ -102,82 +102,85 @@ fn retry_after_from_a_webhook_is_respected() {
 
 #[test]
 fn a_webhook_that_is_gone_is_disabled_and_reported() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    scene.receiver.behave(HOOK, Manner::Status(410));
+    fixture.watch("site", &target.url(), &[]);
+    fixture.receiver.behave(HOOK, Manner::Status(410));
 
     target.behave(Behaviour::status(503));
     wait::until_a_command_says("the channel is off", SOON, || {
-        let state = scene.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
+        let state = fixture.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
         state.contains("HTTP 410")
     });
-    scene.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
+    fixture.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
     target.behave(Behaviour::status(200));
-    scene.wait_for_mail("UP: ", &crate::scene::place(&target.url()));
+    fixture.wait_for_mail("UP: ", &crate::scene::place(&target.url()));
     assert_eq!(
-        scene.receiver.attempts(HOOK).len(),
+        fixture.receiver.attempts(HOOK).len(),
         1,
         "nothing more is sent"
     );
     wait::until_a_command_says("the end is suppressed", SOON, || {
-        let tried = scene.cli.rows(&["channel", "deliveries", HOOK]);
-        let results = tried.iter().map(|row| row["result"].as_str().unwrap());
+        let deliveries = fixture.cli.rows(&["channel", "deliveries", HOOK]);
+        let results = deliveries.iter().map(|row| row["result"].as_str().unwrap());
         results.collect::<Vec<_>>() == ["suppressed", "dead"]
     });
 }
 
 #[test]
 fn an_endless_response_is_evaluated_by_its_status() {
-    let scene = Scene::with_email();
-    scene.receiver.behave(HOOK, Manner::Endless);
-    let done = scene.cli.ok(&["channel", "test", HOOK]);
+    let fixture = Scene::with_email();
+    fixture.receiver.behave(HOOK, Manner::Endless);
+    let done = fixture.cli.ok(&["channel", "test", HOOK]);
     assert!(done.contains("200 OK"), "{done}");
-    assert_eq!(scene.receiver.attempts(HOOK).len(), 1);
+    assert_eq!(fixture.receiver.attempts(HOOK).len(), 1);
 }
 
 #[test]
 fn a_delivery_times_out_after_twenty_seconds() {
-    let scene = Scene::with_email();
-    scene.receiver.behave(HOOK, Manner::Hang);
-    let done = scene.cli.run(&["channel", "test", HOOK]);
+    let fixture = Scene::with_email();
+    fixture.receiver.behave(HOOK, Manner::Hang);
+    let done = fixture.cli.run(&["channel", "test", HOOK]);
     assert_eq!(done.code, 1, "{done:#?}");
     assert!(done.err.contains("no response within 20s"), "{done:#?}");
 }
 
 #[test]
 fn a_resent_notification_is_identical() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
-    let tried = wait_until_sent(&scene, HOOK);
-    assert_eq!(tried["key"], opened.id);
+    let opened = fixture.wait_for("incident.opened", "site");
+    let delivery = wait_until_sent(&fixture, HOOK);
+    assert_eq!(delivery["key"], opened.id);
     let place = crate::scene::place(&target.url());
     assert!(
-        tried["subject"].as_str().unwrap().contains(&place),
-        "{tried:?}"
+        delivery["subject"].as_str().unwrap().contains(&place),
+        "{delivery:?}"
     );
 
-    let again = ["channel", "deliveries", HOOK, "--resend"];
-    scene
+    let resend = ["channel", "deliveries", HOOK, "--resend"];
+    fixture
         .cli
-        .ok(&[&again[..], &[tried["id"].as_str().unwrap()]].concat());
-    scene.cli.ok(&[&again[..], &[&opened.id]].concat());
-    let same = scene.receiver.attempts(HOOK);
-    let same: Vec<_> = same.iter().filter(|one| one.id == opened.id).collect();
+        .ok(&[&resend[..], &[delivery["id"].as_str().unwrap()]].concat());
+    fixture.cli.ok(&[&resend[..], &[&opened.id]].concat());
+    let same = fixture.receiver.attempts(HOOK);
+    let same: Vec<_> = same
+        .iter()
+        .filter(|attempt| attempt.id == opened.id)
+        .collect();
     assert_eq!(same.len(), 3);
-    assert!(same.iter().all(|one| one.raw == opened.raw));
-    let mail = wait_until_sent(&scene, MAIL);
-    scene.cli.ok(&[
+    assert!(same.iter().all(|attempt| attempt.raw == opened.raw));
+    let mail = wait_until_sent(&fixture, MAIL);
+    fixture.cli.ok(&[
         "channel",
         "deliveries",
         MAIL,
         "--resend",
         mail["id"].as_str().unwrap(),
     ]);
-    let mails = scene.mail().messages();
+    let mails = fixture.mail().messages();
     let id = |mail: &vigilmon_tests::mail::Mail| mail.headers["Message-ID"].clone();
     let down: Vec<_> = mails
         .iter()
@@ -185,18 +188,18 @@ fn a_resent_notification_is_identical() {
         .collect();
     assert_eq!(down.len(), 2, "{mails:?}");
     assert_eq!(id(down[0]), id(down[1]));
-    let unknown = scene.cli.run(&[&again[..], &["nothing"]].concat());
+    let unknown = fixture.cli.run(&[&resend[..], &["nothing"]].concat());
     assert_eq!(unknown.code, 3, "{unknown:#?}");
 }
 
-/// A channel's newest delivery, once nothing of it waits any more and it was sent.
+/// Waits until the channel's newest delivery is sent, and returns it.
 #[track_caller]
-fn wait_until_sent(scene: &Scene, channel: &str) -> Value {
+fn wait_until_sent(fixture: &Scene, channel: &str) -> Value {
     let mut newest = Value::Null;
     let what = format!("the newest message to {channel} is sent");
     wait::until_a_command_says(&what, SOON, || {
-        let tried = scene.cli.rows(&["channel", "deliveries", channel]);
-        newest = tried.into_iter().next().unwrap_or_default();
+        let deliveries = fixture.cli.rows(&["channel", "deliveries", channel]);
+        newest = deliveries.into_iter().next().unwrap_or_default();
         newest["result"] == "sent"
     });
     newest
@@ -204,16 +207,16 @@ fn wait_until_sent(scene: &Scene, channel: &str) -> Value {
 
 #[test]
 fn doctor_reports_a_channel_while_its_deliveries_fail() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     let is_reported = || {
-        let findings = scene.cli.run(&["doctor", "-o", "json"]).out;
+        let findings = fixture.cli.run(&["doctor", "-o", "json"]).out;
         findings.contains(&format!("{HOOK} has 1 undelivered notification"))
     };
-    scene.receiver.behave(HOOK, Manner::Status(500));
+    fixture.receiver.behave(HOOK, Manner::Status(500));
     target.behave(Behaviour::status(503));
     wait::until_true("doctor reports the channel", SOON, is_reported);
-    scene.receiver.behave(HOOK, Manner::Accept);
+    fixture.receiver.behave(HOOK, Manner::Accept);
     wait::until_true("the report ends", SOON * 2, || !is_reported());
 }

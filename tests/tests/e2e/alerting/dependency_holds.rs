@@ -7,17 +7,17 @@ use vigilmon_tests::wait;
 use crate::scene::{HOOK, SOON, Scene};
 
 /// Adds a monitor that notices a change only through a requested check.
-fn add_hourly(scene: &Scene, name: &str, target: &Target) {
+fn add_hourly(fixture: &Scene, name: &str, target: &Target) {
     let url = target.url();
     let add = ["monitor", "add", name, "--http", &url, "--every", "1h"];
-    scene.cli.ok(&add);
-    scene.wait_for_status(name, "up");
+    fixture.cli.ok(&add);
+    fixture.wait_for_status(name, "up");
 }
 
 #[track_caller]
-fn wait_for_delivery(scene: &Scene, result: &str, detail: &str) {
+fn wait_for_delivery(fixture: &Scene, result: &str, detail: &str) {
     wait::until_a_command_says(&format!("a delivery is {result}"), SOON, || {
-        let rows = scene.cli.rows(&["channel", "deliveries", HOOK]);
+        let rows = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let mut rows = rows.iter();
         rows.any(|row| row["result"] == result && row["detail"] == detail)
     });
@@ -25,72 +25,72 @@ fn wait_for_delivery(scene: &Scene, result: &str, detail: &str) {
 
 #[test]
 fn only_the_root_cause_is_notified_until_it_stops_holding() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let [router, web, shop] = [(); 3].map(|()| Target::start());
-    add_hourly(&scene, "router", &router);
-    scene.watch("web", &web.url(), &["--depends-on", "router"]);
-    scene.watch("shop", &shop.url(), &["--depends-on", "router"]);
+    add_hourly(&fixture, "router", &router);
+    fixture.watch("web", &web.url(), &["--depends-on", "router"]);
+    fixture.watch("shop", &shop.url(), &["--depends-on", "router"]);
     for target in [&router, &web, &shop] {
         target.behave(Behaviour::status(503));
     }
-    let alert = scene.wait_for("incident.opened", "router");
+    let alert = fixture.wait_for("incident.opened", "router");
     assert_eq!(alert.body["data"]["monitor"]["dependents"], 2);
-    scene.wait_for_status("web", "down");
-    scene.wait_for_status("shop", "down");
+    fixture.wait_for_status("web", "down");
+    fixture.wait_for_status("shop", "down");
     let held = "held by dependency `router` (outage)";
-    wait_for_delivery(&scene, "waiting", held);
-    let table = scene.cli.ok(&["channel", "deliveries", HOOK]);
+    wait_for_delivery(&fixture, "waiting", held);
+    let table = fixture.cli.ok(&["channel", "deliveries", HOOK]);
     assert!(!table.contains("until"), "{table}");
 
-    scene.restart();
-    scene.wait_for_status("router", "down");
+    fixture.restart();
+    fixture.wait_for_status("router", "down");
     shop.behave(Behaviour::well());
-    let why = format!("{held}; the incident was resolved before the hold ended");
-    wait_for_delivery(&scene, "suppressed", &why);
-    assert_eq!(scene.told("web"), [""; 0]);
+    let detail = format!("{held}; the incident was resolved before the hold ended");
+    wait_for_delivery(&fixture, "suppressed", &detail);
+    assert_eq!(fixture.told("web"), [""; 0]);
 
-    let explained = scene.cli.json(&["route", "explain", "web"]);
+    let explained = fixture.cli.json(&["route", "explain", "web"]);
     assert_eq!(explained["scopes"][0]["heard"][0]["held"], held);
-    let warning = scene.cli.run(&["monitor", "pause", "router"]).err;
+    let warning = fixture.cli.run(&["monitor", "pause", "router"]).err;
     assert!(
         warning.contains("releases the held notifications of 1 failing dependent"),
         "{warning}"
     );
-    scene.wait_for("incident.opened", "web");
-    assert_eq!(scene.told("shop"), [""; 0]);
+    fixture.wait_for("incident.opened", "web");
+    assert_eq!(fixture.told("shop"), [""; 0]);
 }
 
 #[test]
 fn a_channel_whose_template_skips_the_ancestor_is_not_held() {
     const FILTERED: &str = "filtered";
-    let scene = Scene::start();
-    let url = scene.receiver.url(FILTERED);
+    let fixture = Scene::start();
+    let url = fixture.receiver.url(FILTERED);
     let add = ["channel", "add", FILTERED, "--webhook", &url];
     let template = r#"{% if data.monitor.name != "router" %}{"data": {{ data }}}{% endif %}"#;
     let options = ["--secret", SECRET, "--template", template];
-    scene.cli.ok(&[&add[..], &options].concat());
+    fixture.cli.ok(&[&add[..], &options].concat());
     let target = Target::start();
-    add_hourly(&scene, "router", &target);
-    scene.watch("web", &target.url(), &["--depends-on", "router"]);
+    add_hourly(&fixture, "router", &target);
+    fixture.watch("web", &target.url(), &["--depends-on", "router"]);
     target.behave(Behaviour::status(503));
-    let receiver = &scene.receiver;
+    let receiver = &fixture.receiver;
     receiver.wait_for(FILTERED, "the dependent's alert", SOON, |delivery| {
         delivery.monitor() == "web"
     });
-    wait_for_delivery(&scene, "waiting", "held by dependency `router` (outage)");
-    assert_eq!(scene.told("web"), [""; 0]);
+    wait_for_delivery(&fixture, "waiting", "held by dependency `router` (outage)");
+    assert_eq!(fixture.told("web"), [""; 0]);
 }
 
 #[test]
 fn a_dependent_of_a_healthy_monitor_is_notified() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let (router, web) = (Target::start(), Target::start());
-    add_hourly(&scene, "router", &router);
-    scene.watch("web", &web.url(), &["--depends-on", "router"]);
+    add_hourly(&fixture, "router", &router);
+    fixture.watch("web", &web.url(), &["--depends-on", "router"]);
     web.behave(Behaviour::status(503));
-    let alert = scene.wait_for("incident.opened", "web");
+    let alert = fixture.wait_for("incident.opened", "web");
     assert!(alert.body["data"]["monitor"].get("dependents").is_none());
     web.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "web");
-    assert_eq!(scene.told("router"), [""; 0]);
+    fixture.wait_for("incident.resolved", "web");
+    assert_eq!(fixture.told("router"), [""; 0]);
 }

@@ -201,16 +201,16 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
 
 #[test]
 fn commands_and_pages_name_the_ancestor_that_is_down() {
-    let (scene, site) = (Scene::start(), Target::start());
-    let cli = &scene.cli;
-    scene.watch("router", &site.url(), &[]);
-    scene.watch("api", &site.url(), &["--depends-on", "router"]);
-    scene.watch("unrelated", &site.url(), &[]);
+    let (fixture, site) = (Scene::start(), Target::start());
+    let cli = &fixture.cli;
+    fixture.watch("router", &site.url(), &[]);
+    fixture.watch("api", &site.url(), &["--depends-on", "router"]);
+    fixture.watch("unrelated", &site.url(), &[]);
     let ping = ok(cli, "heartbeat add job --every 1h --depends-on api").out;
     site.behave(Behaviour::status(503));
-    let outage = scene.wait_for("incident.opened", "router");
-    scene.wait_for_status("api", "down");
-    scene.wait_for_status("unrelated", "down");
+    let outage = fixture.wait_for("incident.opened", "router");
+    fixture.wait_for_status("api", "down");
+    fixture.wait_for_status("unrelated", "down");
     assert_eq!(get(&format!("{}/fail", ping.trim())).unwrap().status, 200);
     let incident = wait::until("the job has an incident", SOON, || {
         let job = cli.json(&["heartbeat", "show", "job"]);
@@ -230,7 +230,7 @@ fn commands_and_pages_name_the_ancestor_that_is_down() {
     let shown = cli.json(&["incident", "show", outage.incident()]);
     assert_eq!(shown["affected_dependents"], json!(["api", "job"]));
 
-    let viewer = Visit::begin(&scene.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     let page = viewer.look(&format!("/incidents/{incident}")).body;
     assert!(
         page.contains("<strong>router</strong>, which is down"),

@@ -1,4 +1,4 @@
-//! `--down-after`
+//! Tests of `--down-after`, which delays an incident until a failure has lasted long enough.
 
 use std::time::{Duration, Instant};
 
@@ -12,47 +12,47 @@ use crate::heartbeats::time;
 use crate::scene::{HOOK, SOON, Scene};
 
 /// Adds a daily monitor, so that only requested checks can decide.
-fn add(scene: &Scene, name: &str, target: &Target, flags: &str) {
+fn add(fixture: &Scene, name: &str, target: &Target, flags: &str) {
     ok(
-        &scene.cli,
+        &fixture.cli,
         &format!(
             "monitor add {name} --http {} --every 1d {flags}",
             target.url()
         ),
     );
-    scene.wait_for_status(name, "up");
+    fixture.wait_for_status(name, "up");
 }
 
-/// Breaks the target, and returns the monitor once it waits.
-fn begin_outage(scene: &Scene, name: &str, target: &Target) -> Value {
+/// Makes the target fail, and returns the monitor once its delay has started.
+fn begin_outage(fixture: &Scene, name: &str, target: &Target) -> Value {
     target.behave(Behaviour::status(503));
-    fails(&scene.cli, &format!("monitor check {name}"), 1);
+    fails(&fixture.cli, &format!("monitor check {name}"), 1);
     wait::until_a_command_says("the wait begins", SOON, || {
-        !scene.monitor(name)["alert_at"].is_null()
+        !fixture.monitor(name)["alert_at"].is_null()
     });
-    scene.monitor(name)
+    fixture.monitor(name)
 }
 
 #[test]
 fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
-    let (mut scene, target) = (Scene::start(), Target::start());
-    add(&scene, "app", &target, "--down-after 20s");
-    begin_outage(&scene, "app", &target);
+    let (mut fixture, target) = (Scene::start(), Target::start());
+    add(&fixture, "app", &target, "--down-after 20s");
+    begin_outage(&fixture, "app", &target);
     target.behave(Behaviour::well());
     wait::until_a_command_says("the wait ends", SOON * 2, || {
-        scene.monitor("app")["reason"].is_null()
+        fixture.monitor("app")["reason"].is_null()
     });
-    assert!(scene.cli.rows(&["incident", "list"]).is_empty());
+    assert!(fixture.cli.rows(&["incident", "list"]).is_empty());
 
     let began = Instant::now();
-    let deadline = time(&begin_outage(&scene, "app", &target), "alert_at");
-    let shown = ok(&scene.cli, "monitor show app");
+    let deadline = time(&begin_outage(&fixture, "app", &target), "alert_at");
+    let shown = ok(&fixture.cli, "monitor show app");
     assert!(
         shown.contains("failing since") && shown.contains("alerting in"),
         "{shown}"
     );
-    scene.restart();
-    let opened = scene
+    fixture.restart();
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "the alert", SOON * 2, |it| it.monitor() == "app");
     let (incident, after) = (&opened.body["data"]["incident"], Duration::from_secs(20));
@@ -65,43 +65,45 @@ fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
 
 #[test]
 fn a_parent_with_the_same_delay_holds_a_dependent_that_failed_first() {
-    let (scene, target) = (Scene::start(), Target::start());
-    add(&scene, "router", &target, "--down-after 30s");
+    let (fixture, target) = (Scene::start(), Target::start());
+    add(&fixture, "router", &target, "--down-after 30s");
     add(
-        &scene,
+        &fixture,
         "shop",
         &target,
         "--down-after 30s --depends-on router",
     );
-    begin_outage(&scene, "shop", &target);
-    scene
+    begin_outage(&fixture, "shop", &target);
+    fixture
         .receiver
         .wait_for(HOOK, "the alert", SOON * 3, |it| it.monitor() == "router");
-    scene.wait_for_status("shop", "down");
-    scene.let_slots_pass(3);
-    assert!(scene.told("shop").is_empty());
+    fixture.wait_for_status("shop", "down");
+    fixture.let_slots_pass(3);
+    assert!(fixture.told("shop").is_empty());
 }
 
 #[test]
 fn the_setting_is_validated_exported_kept_and_cleared() {
-    let (scene, target) = (Scene::start(), Target::start());
-    add(&scene, "app", &target, "--down-after 3m");
-    let stored = || scene.monitor("app")["down_after_seconds"].clone();
-    assert!(fails(&scene.cli, "monitor edit app --down-after 25h", 1).contains("use 0s to 24h"));
-    ok(&scene.cli, "monitor edit app --failures 2");
+    let (fixture, target) = (Scene::start(), Target::start());
+    add(&fixture, "app", &target, "--down-after 3m");
+    let stored = || fixture.monitor("app")["down_after_seconds"].clone();
+    assert!(fails(&fixture.cli, "monitor edit app --down-after 25h", 1).contains("use 0s to 24h"));
+    ok(&fixture.cli, "monitor edit app --failures 2");
     assert_eq!(stored(), 180);
-    let exported = ok(&scene.cli, "export");
+    let exported = ok(&fixture.cli, "export");
     for (value, expected) in [(json!(null), 0), (json!(86_400), 86_400)] {
         let patch = json!({ "spec": { "down_after_seconds": value } });
         assert_eq!(
-            Rest::admin(&scene.up).patch("/monitors/app", &patch).status,
+            Rest::admin(&fixture.up)
+                .patch("/monitors/app", &patch)
+                .status,
             200
         );
         assert_eq!(stored(), expected);
     }
     for (text, expected) in [(exported.replace("down_after: 3m", ""), 0), (exported, 180)] {
-        std::fs::write(scene.up.folder().join("all.yaml"), text).unwrap();
-        ok(&scene.cli, "apply -f all.yaml");
+        std::fs::write(fixture.up.folder().join("all.yaml"), text).unwrap();
+        ok(&fixture.cli, "apply -f all.yaml");
         assert_eq!(stored(), expected);
     }
 }

@@ -16,8 +16,8 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channel() {
-    let (mut scene, site) = (Scene::start(), Target::start());
-    let cli = scene.up.cli();
+    let (mut fixture, site) = (Scene::start(), Target::start());
+    let cli = fixture.up.cli();
     let (push, sms) = (Mock::start(pushover::respond), Mock::start(twilio::respond));
     let alerts = Mock::start(jira::respond);
     let pushover = format!("token: {}, url: '{}'", pushover::TOKEN, push.url(""));
@@ -39,7 +39,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
         jira::KEY,
         alerts.url(jira::BASE)
     );
-    let file = scene.up.folder().join("channels.yaml");
+    let file = fixture.up.folder().join("channels.yaml");
     let apply = |yaml: &str| {
         std::fs::write(&file, yaml).unwrap();
         cli.ok(&["apply", "-f", file.to_str().unwrap()])
@@ -52,7 +52,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     cli.ok(&words("route add system --event system --to hook"));
     assert!(apply(&cli.ok(&["export"])).contains("no changes"));
 
-    scene.watch("api", &site.url(), &[]);
+    fixture.watch("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     let text = sms.wait_for(1, SOON).remove(0);
     assert_eq!(text.text("/From"), "+15551234567");
@@ -108,17 +108,17 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     let closed = format!("/{}/close", test[0].text("/alias"));
     assert!(test[1].path().ends_with(&closed), "{test:?}");
 
-    let page = Visit::begin(&scene.up, "viewer").look("/alerts/channels/sms");
+    let page = Visit::begin(&fixture.up, "viewer").look("/alerts/channels/sms");
     let recipient = "<dt>To</dt><dd>+15557654321</dd>";
     assert!(page.body.contains(recipient), "{}", page.body);
 
-    let mut shown = scene.up.process().log() + &page.body;
+    let mut shown = fixture.up.process().log() + &page.body;
     for line in ["export", "channel list -o json", "audit -o json"] {
         shown.push_str(&cli.ok(&words(line)));
     }
     assert!(!shown.contains(CANARY), "{shown}");
-    scene.up.stop();
-    clean_folder(&scene.up.data(), CANARY);
+    fixture.up.stop();
+    clean_folder(&fixture.up.data(), CANARY);
 }
 
 #[test]

@@ -26,10 +26,10 @@ impl Scene {
             background::get(url.trim()).unwrap();
             url.trim().to_owned()
         });
-        let scene = Self { up, ping_urls };
-        scene.ok("status-page add acme --title Acme --monitors billing=Billing,search=Search");
-        scene.wait_for_status("up");
-        scene
+        let fixture = Self { up, ping_urls };
+        fixture.ok("status-page add acme --title Acme --monitors billing=Billing,search=Search");
+        fixture.wait_for_status("up");
+        fixture
     }
 
     fn ok(&self, line: &str) -> String {
@@ -41,9 +41,9 @@ impl Scene {
     }
 
     fn get(&self, path: &str) -> String {
-        let answer = background::get(&self.up.url(&format!("/status/acme{path}"))).unwrap();
-        assert_eq!(answer.status, 200, "{path}");
-        answer.body
+        let response = background::get(&self.up.url(&format!("/status/acme{path}"))).unwrap();
+        assert_eq!(response.status, 200, "{path}");
+        response.body
     }
 
     fn summary(&self) -> Value {
@@ -72,25 +72,25 @@ fn time(value: &Value) -> Time {
 
 #[test]
 fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let add =
         "maintenance add secret-name --monitor billing --for 1h --reason secret-reason --announce";
     let add: Vec<_> = add.split(' ').chain(["New <b>database</b>"]).collect();
-    let window = scene.up.cli().json(&add);
-    let summary = scene.summary();
+    let window = fixture.up.cli().json(&add);
+    let summary = fixture.summary();
     assert_eq!(summary["status"], "up");
     let listed = &summary["maintenance"][0];
     assert_eq!(listed["status"], "in_progress");
     assert_eq!(listed["text"], "New <b>database</b>");
     assert_eq!(listed["affected"], json!(["Billing"]));
 
-    scene.fail(0);
-    let summary = scene.wait_for_status("maintenance");
+    fixture.fail(0);
+    let summary = fixture.wait_for_status("maintenance");
     assert_eq!(summary["entries"][0]["status"], "maintenance");
-    assert!(scene.get("").contains("</i>Maintenance in progress</h1>"));
-    assert!(scene.get("/badge/Billing.svg").contains("Maintenance"));
+    assert!(fixture.get("").contains("</i>Maintenance in progress</h1>"));
+    assert!(fixture.get("/badge/Billing.svg").contains("Maintenance"));
     for path in ["", "/feed.atom", "/summary.json"] {
-        let body = scene.get(path);
+        let body = fixture.get(path);
         assert!(body.contains("database"), "{path}");
         let id = window["id"].as_str().unwrap();
         for private in ["secret-", id, "Billing is down", "Outages:"] {
@@ -98,116 +98,116 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
         }
         assert_eq!(body.contains("<b>database"), path == "/summary.json");
     }
-    let uptime = scene.uptime("billing");
+    let uptime = fixture.uptime("billing");
     assert_eq!(
         (&uptime["down_seconds"], &uptime["outages"]),
         (&json!(0), &json!(0))
     );
-    assert!(scene.ok("uptime").contains("MAINTENANCE"));
-    let visitor = Visitor::operator(&scene.up);
+    assert!(fixture.ok("uptime").contains("MAINTENANCE"));
+    let visitor = Visitor::operator(&fixture.up);
     visitor.get("/publish/pages").shows("1 under maintenance");
     visitor.get("/alerts/silences").shows("database");
 
-    scene.fail(1);
-    scene.wait_for_status("partial");
+    fixture.fail(1);
+    fixture.wait_for_status("partial");
 
-    let ended = scene
+    let ended = fixture
         .up
         .cli()
         .json(&["maintenance", "remove", "secret-name"]);
-    let summary = scene.wait_for_status("down");
+    let summary = fixture.wait_for_status("down");
     assert_eq!(summary["maintenance"], json!([]));
     assert!(time(&summary["entries"][0]["since"]) >= time(&ended["ended_at"]));
-    let feed = scene.get("/feed.atom");
+    let feed = fixture.get("/feed.atom");
     let id = listed["id"].as_str().unwrap();
     for text in ["Billing is down", "Maintenance completed", id] {
         assert!(feed.contains(text), "{text}: {feed}");
     }
-    assert_eq!(scene.uptime("billing")["outages"], 1);
+    assert_eq!(fixture.uptime("billing")["outages"], 1);
 }
 
 #[test]
 fn a_short_window_is_counted_exactly_and_survives_a_restart() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     // Neither of these is planned downtime.
-    scene.ok("silence add --for 1h");
-    scene.ok("maintenance add quiet --severity info --for 1h");
-    scene.ok("maintenance add short --monitor billing --for 2s");
+    fixture.ok("silence add --for 1h");
+    fixture.ok("maintenance add quiet --severity info --for 1h");
+    fixture.ok("maintenance add short --monitor billing --for 2s");
     wait::until_a_command_says("the window has ended", SOON, || {
-        !scene.ok("maintenance list").contains("short")
+        !fixture.ok("maintenance list").contains("short")
     });
-    assert_eq!(scene.summary()["maintenance"], json!([]));
-    scene.ok("heartbeat edit billing --rename invoices");
-    let feed = scene.get("/feed.atom");
+    assert_eq!(fixture.summary()["maintenance"], json!([]));
+    fixture.ok("heartbeat edit billing --rename invoices");
+    let feed = fixture.get("/feed.atom");
     assert!(feed.contains("Some services may be unavailable"), "{feed}");
 
-    scene.up.stop();
-    scene.up.start_again(&Options::coordinator());
-    assert_eq!(scene.uptime("invoices")["maintenance_seconds"], 2);
-    assert_eq!(scene.uptime("search")["maintenance_seconds"], 0);
+    fixture.up.stop();
+    fixture.up.start_again(&Options::coordinator());
+    assert_eq!(fixture.uptime("invoices")["maintenance_seconds"], 2);
+    assert_eq!(fixture.uptime("search")["maintenance_seconds"], 0);
     let ids = |feed: &str| -> Vec<String> {
         let lines = feed.lines().filter(|line| line.starts_with("<id>"));
         lines.map(str::to_owned).collect()
     };
-    assert_eq!(ids(&scene.get("/feed.atom")), ids(&feed));
-    let csv = scene.ok("uptime invoices -o csv");
+    assert_eq!(ids(&fixture.get("/feed.atom")), ids(&feed));
+    let csv = fixture.ok("uptime invoices -o csv");
     assert!(csv.contains(",outages,maintenance_seconds\r\n") && csv.ends_with(",0,2\r\n"));
-    let rest = Rest::admin(&scene.up)
+    let rest = Rest::admin(&fixture.up)
         .get("/uptime?refs=invoices")
         .data(200);
     assert_eq!(rest[0]["maintenance_seconds"], 2);
-    let visitor = Visitor::operator(&scene.up);
+    let visitor = Visitor::operator(&fixture.up);
     visitor.get("/heartbeats/invoices").shows("2s maintenance");
 }
 
 #[test]
 fn the_live_stream_reports_the_end_of_a_window() {
-    let scene = Scene::start();
-    let url = scene.up.url("");
+    let fixture = Scene::start();
+    let url = fixture.up.url("");
     let mut stream = TcpStream::connect(url.trim_start_matches("http://")).unwrap();
     stream.set_read_timeout(Some(SOON)).unwrap();
     let request = "GET /status/acme/live HTTP/1.0\r\nhost: 127.0.0.1\r\n\r\n";
     stream.write_all(request.as_bytes()).unwrap();
-    scene.ok("maintenance add short --for 2s");
+    fixture.ok("maintenance add short --for 2s");
     // The page is requested only after an event. Each keep-alive line counts toward the deadline.
     let mut lines = BufReader::new(stream).lines();
     wait::until_true("an event follows the end", SOON, || {
         lines.next().unwrap().unwrap().starts_with("data:")
-            && scene.get("/feed.atom").contains("Maintenance completed")
+            && fixture.get("/feed.atom").contains("Maintenance completed")
     });
 }
 
 #[test]
 fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let daily = "maintenance:\n  - {name: nightly, at: '03:00', every: daily, for: 1s";
-    scene.apply(&format!(
+    fixture.apply(&format!(
         "{daily}, monitor: search, announce: Reindexing}}\n"
     ));
-    let listed = scene.summary()["maintenance"].as_array().unwrap().clone();
+    let listed = fixture.summary()["maintenance"].as_array().unwrap().clone();
     assert!((7..=8).contains(&listed.len()), "{listed:?}");
-    assert_eq!(scene.get("").matches("Reindexing").count(), 1);
-    assert_eq!(scene.apply(&scene.ok("export")), "no changes\n");
+    assert_eq!(fixture.get("").matches("Reindexing").count(), 1);
+    assert_eq!(fixture.apply(&fixture.ok("export")), "no changes\n");
 
     // An older client does not know the field, so it keeps its value.
     let old = json!({"name": "nightly", "at": "03:00", "every": "daily", "duration_seconds": 2});
     let request = json!({"configuration": {"maintenance": [old]}});
-    Rest::admin(&scene.up)
+    Rest::admin(&fixture.up)
         .post("/config/apply", &request)
         .data(200);
-    assert_eq!(scene.summary()["maintenance"][0]["text"], "Reindexing");
-    scene.apply(&format!("{daily}, monitor: search}}\n"));
-    assert!(!scene.get("").contains("Reindexing"));
+    assert_eq!(fixture.summary()["maintenance"][0]["text"], "Reindexing");
+    fixture.apply(&format!("{daily}, monitor: search}}\n"));
+    assert!(!fixture.get("").contains("Reindexing"));
 
-    let before = scene.uptime("billing");
+    let before = fixture.uptime("billing");
     let (since, until) = (
         before["since"].as_str().unwrap(),
         before["until"].as_str().unwrap(),
     );
-    scene.apply(&format!(
+    fixture.apply(&format!(
         "maintenance:\n  - {{name: nightly, at: '{since}', for: 1h}}\n"
     ));
-    let after = scene
+    let after = fixture
         .up
         .cli()
         .rows(&["uptime", "billing", "--until", until]);
@@ -215,12 +215,12 @@ fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
         after[0]["maintenance_seconds"],
         before["maintenance_seconds"]
     );
-    assert!(time(&scene.summary()["maintenance"][0]["starts_at"]) >= time(&before["until"]));
+    assert!(time(&fixture.summary()["maintenance"][0]["starts_at"]) >= time(&before["until"]));
 }
 
 #[test]
 fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let long = "x".repeat(1001);
     for (command, text, reason) in [
         ("silence add", "Soon", "only maintenance windows"),
@@ -236,7 +236,7 @@ fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
             .split(' ')
             .chain(["--for", "1h", "--announce", text])
             .collect();
-        let done = scene.up.cli().run(&line);
+        let done = fixture.up.cli().run(&line);
         let error = done.err.split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(done.code, 1, "{done:#?}");
         assert!(
@@ -244,13 +244,13 @@ fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
             "{error}"
         );
     }
-    assert!(scene.up.cli().rows(&["silence", "list"]).is_empty());
+    assert!(fixture.up.cli().rows(&["silence", "list"]).is_empty());
 }
 
 #[test]
 fn the_dashboard_announces_a_window_and_silences_a_heartbeat() {
-    let scene = Scene::start();
-    let visitor = Visitor::operator(&scene.up);
+    let fixture = Scene::start();
+    let visitor = Visitor::operator(&fixture.up);
     visitor.get("/new/maintenance").shows("name=\"announce\"");
     assert!(
         !visitor
@@ -265,13 +265,13 @@ fn the_dashboard_announces_a_window_and_silences_a_heartbeat() {
         ("announce", " One\r\nTwo "),
     ];
     visitor.post("/new/maintenance", &fields).expect(303);
-    assert_eq!(scene.summary()["maintenance"][0]["text"], "One\nTwo");
+    assert_eq!(fixture.summary()["maintenance"][0]["text"], "One\nTwo");
 
     visitor
         .get("/heartbeats/search")
         .shows("Silence for 1 hour");
     visitor.post("/heartbeats/search/silence", &[]).expect(303);
-    let silence = scene.up.cli().rows(&["silence", "list"]).remove(1);
+    let silence = fixture.up.cli().rows(&["silence", "list"]).remove(1);
     assert_eq!(silence["monitors"], json!(["search"]));
     let window = &silence["next"][0];
     assert_eq!(

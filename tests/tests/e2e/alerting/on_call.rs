@@ -25,10 +25,10 @@ fn the_documented_drill_reaches_every_channel_or_fails() {
             &team.url(),
         )
         .replace("https://ntfy.example.com/on-call", &phone.url());
-    let said = reader.types(&lines);
+    let output = reader.types(&lines);
     assert!(
-        said.contains("ok    phone") && said.contains("ok    team"),
-        "{said}"
+        output.contains("ok    phone") && output.contains("ok    team"),
+        "{output}"
     );
     assert_eq!([team.hits().len(), phone.hits().len()], [1, 1]);
 
@@ -47,26 +47,37 @@ fn the_documented_drill_reaches_every_channel_or_fails() {
 
 #[test]
 fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
-    let mut ward = Ward::start();
-    ward.cli
+    let mut fixture = Ward::start();
+    fixture
+        .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1s"]);
-    ping(&format!("{}/fail", ward.add("job", &["--every", "1h"])));
-    let first = ward.wait_for("incident.reminder", "job");
-    ward.up.start_again(&Options::coordinator());
-    let before = ward.told("job").len();
+    ping(&format!("{}/fail", fixture.add("job", &["--every", "1h"])));
+    let first = fixture.wait_for("incident.reminder", "job");
+    fixture.up.start_again(&Options::coordinator());
+    let before = fixture.told("job").len();
     wait::until_true("another one comes", SOON, || {
-        ward.told("job").len() > before
+        fixture.told("job").len() > before
     });
 
-    ward.cli.ok(&["incident", "ack", first.incident()]);
-    ward.wait_for("incident.updated", "job");
-    let deliveries = || ward.cli.json(&["channel", "deliveries", HOOK]).to_string();
+    fixture.cli.ok(&["incident", "ack", first.incident()]);
+    fixture.wait_for("incident.updated", "job");
+    let deliveries = || {
+        fixture
+            .cli
+            .json(&["channel", "deliveries", HOOK])
+            .to_string()
+    };
     wait::until_a_command_says("the next is withdrawn", SOON * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));
-    assert_eq!(ward.told("job").last().unwrap(), "incident.updated");
-    assert!(ward.cli.json(&["route", "edit", "all", "--remind", "0s"])["remind_seconds"].is_null());
+    assert_eq!(fixture.told("job").last().unwrap(), "incident.updated");
+    assert!(
+        fixture
+            .cli
+            .json(&["route", "edit", "all", "--remind", "0s"])["remind_seconds"]
+            .is_null()
+    );
 }
 
 #[test]

@@ -36,61 +36,64 @@ fn data(delivery: &Delivery) -> &Value {
 
 #[test]
 fn the_recovery_names_the_new_target_and_check_type() {
-    let (scene, old, new) = (Scene::with_email(), Target::start(), Target::start());
-    scene.watch("shop", &old.url(), &[]);
-    scene.watch("port", &old.url(), &[]);
+    let (fixture, old, new) = (Scene::with_email(), Target::start(), Target::start());
+    fixture.watch("shop", &old.url(), &[]);
+    fixture.watch("port", &old.url(), &[]);
     old.behave(Behaviour::status(410));
-    scene.wait_for("incident.opened", "shop");
-    scene.wait_for("incident.opened", "port");
+    fixture.wait_for("incident.opened", "shop");
+    fixture.wait_for("incident.opened", "port");
 
     run(
-        &scene.cli,
+        &fixture.cli,
         &format!("monitor edit shop --http {}", new.url()),
     );
-    scene.wait_for_mail("UP: ", &format!("{} (shop)", place(&new.url())));
+    fixture.wait_for_mail("UP: ", &format!("{} (shop)", place(&new.url())));
 
     let url = place(&new.url());
     let address = url.split('/').next().unwrap();
-    run(&scene.cli, &format!("monitor edit port --tcp {address}"));
-    let resolved = scene.wait_for("incident.resolved", "port");
+    run(&fixture.cli, &format!("monitor edit port --tcp {address}"));
+    let resolved = fixture.wait_for("incident.resolved", "port");
     let monitor = &data(&resolved)["monitor"];
     assert_eq!(monitor["kind"], "tcp");
     assert!(monitor["target"].as_str().unwrap().contains(address));
-    let shown = scene.cli.json(&["incident", "show", resolved.incident()]);
+    let shown = fixture.cli.json(&["incident", "show", resolved.incident()]);
     assert_eq!(&shown["monitor"], monitor);
 }
 
 #[test]
 fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restart() {
-    let (mut scene, site) = (Scene::with_email(), Target::start());
-    add_channel(&scene.cli, &scene.receiver, PAGER);
-    add_channel(&scene.cli, &scene.receiver, MANAGER);
+    let (mut fixture, site) = (Scene::with_email(), Target::start());
+    add_channel(&fixture.cli, &fixture.receiver, PAGER);
+    add_channel(&fixture.cli, &fixture.receiver, MANAGER);
     run(
-        &scene.cli,
+        &fixture.cli,
         "route add all --to hook,pager --then 1h=manager",
     );
-    run(&scene.cli, "maintenance add quiet --channel pager --for 1h");
-    scene.watch("shop", &site.url(), &[]);
+    run(
+        &fixture.cli,
+        "maintenance add quiet --channel pager --for 1h",
+    );
+    fixture.watch("shop", &site.url(), &[]);
     site.behave(Behaviour::status(502));
-    let opened = scene.wait_for("incident.opened", "shop");
+    let opened = fixture.wait_for("incident.opened", "shop");
     site.behave(Behaviour::status(429));
     wait::until_a_command_says("the incident has the new reason", SOON, || {
-        let shown = scene.cli.json(&["incident", "show", opened.incident()]);
+        let shown = fixture.cli.json(&["incident", "show", opened.incident()]);
         shown["latest_reason"]["status_code"] == 429
     });
-    let shown = scene.cli.ok(&["incident", "show", opened.incident()]);
+    let shown = fixture.cli.ok(&["incident", "show", opened.incident()]);
     assert!(shown.contains("Reason        429"), "{shown}");
     assert!(shown.contains("First reason  502"), "{shown}");
 
-    scene.restart();
-    run(&scene.cli, "route edit all --remind 1s --then 1s=manager");
-    run(&scene.cli, "maintenance remove quiet");
+    fixture.restart();
+    run(&fixture.cli, "route edit all --remind 1s --then 1s=manager");
+    run(&fixture.cli, "maintenance remove quiet");
     for (channel, event) in [
         (HOOK, "incident.reminder"),
         (MANAGER, "incident.opened"),
         (PAGER, "incident.opened"),
     ] {
-        let delivery = wait_for(&scene.receiver, channel, event);
+        let delivery = wait_for(&fixture.receiver, channel, event);
         assert_eq!(data(&delivery)["reason"]["status_code"], 429, "{channel}");
         assert_eq!(data(&delivery)["first_reason"]["status_code"], 502);
     }
@@ -98,8 +101,8 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
 
 #[test]
 fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
-    let (scene, site) = (Scene::with_email(), Target::start());
-    let (cli, receiver) = (&scene.cli, &scene.receiver);
+    let (fixture, site) = (Scene::with_email(), Target::start());
+    let (cli, receiver) = (&fixture.cli, &fixture.receiver);
     add_channel(cli, receiver, PAGER);
     add_channel(cli, receiver, MANAGER);
     run(cli, "route add all --to hook,manager");
@@ -108,9 +111,9 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
         cli,
         "silence add --severity warning --channel manager --for 1h",
     );
-    scene.watch("shop", &site.url(), &["--severity", "warning"]);
+    fixture.watch("shop", &site.url(), &["--severity", "warning"]);
     site.behave(Behaviour::status(500));
-    let opened = scene.wait_for("incident.opened", "shop");
+    let opened = fixture.wait_for("incident.opened", "shop");
 
     run(cli, "monitor edit shop --severity critical --rename store");
     for channel in [PAGER, MANAGER] {
@@ -129,35 +132,35 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
 
 #[test]
 fn a_heartbeat_incident_follows_new_failures_labels_and_channels() {
-    let mut ward = Ward::start();
-    add_channel(&ward.cli, &ward.receiver, PAGER);
-    add_channel(&ward.cli, &ward.receiver, MANAGER);
-    run(&ward.cli, "route add all --to hook");
+    let mut fixture = Ward::start();
+    add_channel(&fixture.cli, &fixture.receiver, PAGER);
+    add_channel(&fixture.cli, &fixture.receiver, MANAGER);
+    run(&fixture.cli, "route add all --to hook");
     run(
-        &ward.cli,
+        &fixture.cli,
         "route add gold --label tier=gold --to pager --remind 1s",
     );
-    let url = ward.add("export", &["--every", "1h"]);
+    let url = fixture.add("export", &["--every", "1h"]);
     ping(&format!("{url}/3"));
-    ward.wait_for("incident.opened", "export");
+    fixture.wait_for("incident.opened", "export");
     ping(&format!("{url}/5"));
-    ward.up.process().kill();
-    ward.up.start_again(&Options::coordinator());
+    fixture.up.process().kill();
+    fixture.up.start_again(&Options::coordinator());
 
-    run(&ward.cli, "heartbeat edit export --label tier=gold");
+    run(&fixture.cli, "heartbeat edit export --label tier=gold");
     for event in ["incident.opened", "incident.reminder"] {
-        let delivery = wait_for(&ward.receiver, PAGER, event);
+        let delivery = wait_for(&fixture.receiver, PAGER, event);
         assert_eq!(data(&delivery)["reason"]["text"], "exit code 5");
         assert_eq!(data(&delivery)["monitor"]["labels"]["tier"], "gold");
     }
-    run(&ward.cli, "heartbeat edit export --notify manager");
-    wait_for(&ward.receiver, MANAGER, "incident.opened");
-    run(&ward.cli, "heartbeat pause export");
+    run(&fixture.cli, "heartbeat edit export --notify manager");
+    wait_for(&fixture.receiver, MANAGER, "incident.opened");
+    run(&fixture.cli, "heartbeat pause export");
     for channel in [HOOK, PAGER, MANAGER] {
-        wait_for(&ward.receiver, channel, "incident.resolved");
+        wait_for(&fixture.receiver, channel, "incident.resolved");
     }
     assert_eq!(
-        ward.told("export"),
+        fixture.told("export"),
         ["incident.opened", "incident.resolved"]
     );
 }

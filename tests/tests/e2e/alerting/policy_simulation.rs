@@ -10,7 +10,13 @@ use crate::visit::{Visit, value};
 
 /// The fields that a simulated incident shares with a stored one, oldest incident first.
 fn periods(incidents: &[Value]) -> Vec<Value> {
-    let period = |one: &Value| json!([one["started_at"], one["ended_at"], one["scope"]]);
+    let period = |incident: &Value| {
+        json!([
+            incident["started_at"],
+            incident["ended_at"],
+            incident["scope"]
+        ])
+    };
     let mut periods: Vec<Value> = incidents.iter().map(period).collect();
     periods.sort_by_key(ToString::to_string);
     periods
@@ -18,13 +24,13 @@ fn periods(incidents: &[Value]) -> Vec<Value> {
 
 #[test]
 fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_it() {
-    let (scene, target) = (Scene::with_email(), Target::start());
+    let (fixture, target) = (Scene::with_email(), Target::start());
     // With one region, the order in which results arrive cannot affect the incident's times.
-    scene.watch("api", &target.url(), &["--regions", "eu-west"]);
-    scene.wait_for_status("api", "up");
+    fixture.watch("api", &target.url(), &["--regions", "eu-west"]);
+    fixture.wait_for_status("api", "up");
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "api");
-    let text = scene.cli.ok(&["policy", "simulate", "api"]);
+    fixture.wait_for("incident.opened", "api");
+    let text = fixture.cli.ok(&["policy", "simulate", "api"]);
     for expected in [
         "still open",
         "No difference",
@@ -40,11 +46,11 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
         "{text}"
     );
     target.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "api");
-    scene.cli.ok(&["monitor", "pause", "api"]);
+    fixture.wait_for("incident.resolved", "api");
+    fixture.cli.ok(&["monitor", "pause", "api"]);
 
-    let stored = scene.cli.rows(&["incident", "list", "--monitor", "api"]);
-    let report = scene
+    let stored = fixture.cli.rows(&["incident", "list", "--monitor", "api"]);
+    let report = fixture
         .cli
         .json(&["policy", "simulate", "api", "--failures", "255"]);
     let replayed = report["current"]["incidents"].as_array().unwrap();
@@ -54,25 +60,25 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
     assert_eq!(report["proposed"]["incidents"], json!([]));
     assert_eq!(report["proposed"]["notifications"], 0);
 
-    let viewer = Rest::admin(&scene.up).with_role("viewer");
+    let viewer = Rest::admin(&fixture.up).with_role("viewer");
     let rest = viewer
         .get("/monitors/api/policy-simulation?failures=255")
         .data(200);
     assert_eq!(rest["comparison"], report["comparison"]);
 
-    let (editor, form) = (Visit::begin(&scene.up, "editor"), "/monitors/api/edit");
-    let typed = [
+    let (editor, form) = (Visit::begin(&fixture.up, "editor"), "/monitors/api/edit");
+    let fields = [
         ("failures", "255"),
         ("description", "Unsaved"),
         ("do", "preview"),
     ];
-    let page = editor.send_form(form, &editor.look(form), &typed);
+    let page = editor.send_form(form, &editor.look(form), &fields);
     assert_eq!(page.status, 200, "{}", page.body);
     for expected in [report["comparison"].as_str().unwrap(), "Unsaved"] {
         assert!(page.body.contains(expected), "{}", page.body);
     }
     assert_eq!(value(&page, "failures"), "255");
-    assert_eq!(scene.monitor("api")["failures"], 1);
+    assert_eq!(fixture.monitor("api")["failures"], 1);
 }
 
 #[test]

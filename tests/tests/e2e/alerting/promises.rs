@@ -8,22 +8,22 @@ use vigilmon_tests::up::REGIONS;
 
 use crate::scene::{ALERT_WITHIN, EVERY, HOOK, MAIL, SOON, Scene, first_answer, place};
 
-/// From an outage to the alert, at an interval of a minute.
+/// Time limit from an outage to its alert, at a one-minute interval.
 const WITHIN_TWO_MINUTES: Duration = Duration::from_secs(120);
 
 #[test]
 fn a_non_2xx_response_or_a_timeout_is_a_failure() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (broken, silent) = (Target::start(), Target::start());
-    scene.watch("broken", &broken.url(), &[]);
-    scene.watch("silent", &silent.url(), &[]);
+    fixture.watch("broken", &broken.url(), &[]);
+    fixture.watch("silent", &silent.url(), &[]);
     broken.behave(Behaviour::status(500));
     silent.behave(Behaviour::silent());
     for (monitor, code, text) in [
         ("broken", "http_status", "500 Internal Server Error"),
         ("silent", "timeout", "1s"),
     ] {
-        let opened = scene.wait_for("incident.opened", monitor);
+        let opened = fixture.wait_for("incident.opened", monitor);
         let reason = &opened.body["data"]["reason"];
         assert_eq!(reason["code"], code);
         assert!(reason["text"].as_str().unwrap().contains(text), "{reason}");
@@ -32,7 +32,7 @@ fn a_non_2xx_response_or_a_timeout_is_a_failure() {
 
 #[test]
 fn the_expected_status_can_be_a_code_a_list_or_a_range() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     for (status, expected, code) in [
@@ -45,7 +45,7 @@ fn the_expected_status_can_be_a_code_a_list_or_a_range() {
     ] {
         target.behave(Behaviour::status(status));
         let check = ["monitor", "check", &url, "--expect-status", expected];
-        let done = scene.cli.run(&check);
+        let done = fixture.cli.run(&check);
         assert_eq!(
             done.code, code,
             "{status} where {expected} is expected: {done:#?}"
@@ -55,31 +55,31 @@ fn the_expected_status_can_be_a_code_a_list_or_a_range() {
 
 #[test]
 fn a_lasting_regional_failure_is_notified_if_a_route_matches() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.cli.ok(&["route", "add", "whole", "--to", HOOK]);
+    fixture.cli.ok(&["route", "add", "whole", "--to", HOOK]);
     let part = ["route", "add", "parts", "--scope", "regional", "--to", MAIL];
-    scene.cli.ok(&part);
-    scene.watch("site", &target.url(), &["--regional-after", "2s"]);
+    fixture.cli.ok(&part);
+    fixture.watch("site", &target.url(), &["--regional-after", "2s"]);
 
     target.behave_in("us-east", Behaviour::status(503));
-    let mail = scene.wait_for_mail("REGIONAL: ", &place(&target.url()));
+    let mail = fixture.wait_for_mail("REGIONAL: ", &place(&target.url()));
     let text = mail.text.unwrap();
     assert!(text.contains("US-East — 1 of 3"), "{text}");
-    assert_eq!(scene.monitor("site")["status"], "up");
+    assert_eq!(fixture.monitor("site")["status"], "up");
     target.behave(Behaviour::well());
-    scene.wait_for_mail("UP: ", &place(&target.url()));
-    assert_eq!(scene.told("site"), [""; 0], "the quorum never agreed");
+    fixture.wait_for_mail("UP: ", &place(&target.url()));
+    assert_eq!(fixture.told("site"), [""; 0], "the quorum never agreed");
 }
 
 #[test]
 fn consecutive_failures_are_checked_a_second_apart_regardless_of_the_interval() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    slow_monitor(&scene, &target, &["--every", "30s", "--failures", "3"]);
+    slow_monitor(&fixture, &target, &["--every", "30s", "--failures", "3"]);
 
     target.behave(Behaviour::status(503));
-    let opened = scene
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "the alert", SOON * 2, |_| true);
     let first = first_answer(&target, 503).unwrap();
@@ -99,21 +99,21 @@ fn consecutive_failures_are_checked_a_second_apart_regardless_of_the_interval() 
 
 #[test]
 fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_failure() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    slow_monitor(&scene, &target, &["--every", "60s"]);
+    slow_monitor(&fixture, &target, &["--every", "60s"]);
 
     let broken = Instant::now();
     target.behave(Behaviour::status(503));
-    let opened = scene
+    let opened = fixture
         .receiver
         .wait_for(HOOK, "the alert", WITHIN_TWO_MINUTES, |_| true);
-    let seen = opened
+    let latency = opened
         .at
         .duration_since(first_answer(&target, 503).unwrap());
     assert!(
-        seen <= ALERT_WITHIN,
-        "{seen:?} after the first failing answer"
+        latency <= ALERT_WITHIN,
+        "{latency:?} after the first failing answer"
     );
     // One of the three regions checks every 20 seconds.
     let took = opened.at.duration_since(broken);
@@ -121,12 +121,12 @@ fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_fa
     assert!(took <= limit, "{took:?} after the outage");
 }
 
-/// Adds a monitor that is checked rarely, and waits until every region has seen its target well.
-fn slow_monitor(scene: &Scene, target: &Target, more: &[&str]) {
+/// Adds a monitor with a long interval, and waits for a successful check in every region.
+fn slow_monitor(fixture: &Scene, target: &Target, flags: &[&str]) {
     let url = target.url();
     let add = ["monitor", "add", "slow", "--http", &url, "--timeout", "2s"];
-    scene.cli.ok(&[&add, more].concat());
-    scene.wait_for_status("slow", "up");
+    fixture.cli.ok(&[&add, flags].concat());
+    fixture.wait_for_status("slow", "up");
     vigilmon_tests::wait::until_true("every region has checked", SOON, || {
         REGIONS.iter().all(|region| target.hits_from(region) > 0)
     });
@@ -134,54 +134,54 @@ fn slow_monitor(scene: &Scene, target: &Target, more: &[&str]) {
 
 #[test]
 fn sixty_failed_checks_send_one_notification_per_channel() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "site");
+    fixture.wait_for("incident.opened", "site");
 
     target.wait_for_hits(&REGIONS, 20, EVERY * 60);
-    assert_eq!(scene.told("site"), ["incident.opened"]);
-    assert_eq!(scene.mailed(&place(&target.url())).len(), 1);
+    assert_eq!(fixture.told("site"), ["incident.opened"]);
+    assert_eq!(fixture.mailed(&place(&target.url())).len(), 1);
 }
 
 #[test]
 fn a_slow_target_is_degraded_and_opens_no_incident() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     let limits = ["--degraded-latency", "200ms,800ms"];
-    scene.watch("site", &target.url(), &limits);
+    fixture.watch("site", &target.url(), &limits);
     target.behave(Behaviour {
         after: Duration::from_millis(400),
         ..Behaviour::well()
     });
-    scene.wait_for_status("site", "degraded");
-    let results = scene
+    fixture.wait_for_status("site", "degraded");
+    let results = fixture
         .cli
         .rows(&["monitor", "results", "site", "--since", "1m"]);
     let slow = results.iter().find(|row| row["outcome"] == "degraded");
     assert_eq!(slow.unwrap()["reason"]["code"], "latency");
     target.behave(Behaviour::well());
-    scene.wait_for_status("site", "up");
-    assert_eq!(scene.told("site"), ["monitor.degraded"]);
-    assert_eq!(scene.cli.rows(&["incident", "list"]).len(), 0);
+    fixture.wait_for_status("site", "up");
+    assert_eq!(fixture.told("site"), ["monitor.degraded"]);
+    assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
 
 #[test]
 fn a_route_selects_failure_or_recovery_notifications() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     for (route, event, to) in [("downs", "opened", HOOK), ("ups", "resolved", MAIL)] {
-        scene
+        fixture
             .cli
             .ok(&["route", "add", route, "--event", event, "--to", to]);
     }
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "site");
+    fixture.wait_for("incident.opened", "site");
     target.behave(Behaviour::well());
-    scene.wait_for_mail("UP: ", &place(&target.url()));
-    scene.let_slots_pass(2);
-    assert_eq!(scene.told("site"), ["incident.opened"]);
-    assert_eq!(scene.mailed(&place(&target.url())).len(), 1);
+    fixture.wait_for_mail("UP: ", &place(&target.url()));
+    fixture.let_slots_pass(2);
+    assert_eq!(fixture.told("site"), ["incident.opened"]);
+    assert_eq!(fixture.mailed(&place(&target.url())).len(), 1);
 }

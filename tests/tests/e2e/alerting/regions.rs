@@ -10,35 +10,38 @@ use crate::scene::{ALERT_WITHIN, EVERY, SOON, Scene, close, duration, first_answ
 
 #[test]
 fn an_outage_alerts_once_it_reaches_the_quorum_and_again_when_it_ends() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
     target.wait_for_hits(&REGIONS, 4, SOON);
-    assert!(scene.told("site").is_empty());
+    assert!(fixture.told("site").is_empty());
 
     target.behave_in("eu-west", Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     assert_eq!(opened.regions("failing"), ["eu-west", "us-east"]);
 
     target.behave(Behaviour::well());
-    let resolved = scene.wait_for("incident.resolved", "site");
+    let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
-    assert_eq!(scene.told("site"), ["incident.opened", "incident.resolved"]);
+    assert_eq!(
+        fixture.told("site"),
+        ["incident.opened", "incident.resolved"]
+    );
 }
 
 #[test]
 fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
     target.wait_for_hits(&REGIONS, 8, EVERY * 30);
 
-    assert_eq!(scene.messages(), 0);
-    let site = scene.monitor("site");
+    assert_eq!(fixture.messages(), 0);
+    let site = fixture.monitor("site");
     assert_eq!(site["status"], "up");
     let regions = site["regions"].as_array().unwrap();
     let vote = |region: &str| {
@@ -46,7 +49,7 @@ fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
         row.unwrap_or_else(|| panic!("{region} is listed: {site:#}"))["vote"].clone()
     };
     assert_eq!([vote("us-east"), vote("eu-west")], ["down", "up"]);
-    let shown = scene.cli.ok(&["monitor", "show", "site"]);
+    let shown = fixture.cli.ok(&["monitor", "show", "site"]);
     assert!(shown.contains("majority (2 of 3)"), "{shown}");
     assert!(
         shown.contains("1 of 3 regions failing since") && shown.contains("(us-east); 2 required"),
@@ -56,17 +59,17 @@ fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
 
 #[test]
 fn two_regions_of_three_failing_open_one_incident_that_names_them() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
     target.behave_in("eu-west", Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let broken = first_answer(&target, 503).unwrap();
     assert!(opened.at.duration_since(broken) <= ALERT_WITHIN);
     assert_eq!(opened.regions("failing"), ["eu-west", "us-east"]);
-    let mail = scene.wait_for_mail("DOWN: ", &place(&target.url()));
+    let mail = fixture.wait_for_mail("DOWN: ", &place(&target.url()));
     let text = mail.text.unwrap();
     assert!(
         text.contains("US-East") && text.contains("EU-West") && text.contains("2 of 3"),
@@ -75,32 +78,35 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
     assert!(!text.contains("AP-Southeast"), "it sees no failure: {text}");
 
     target.wait_for_hits(&REGIONS, 5, EVERY * 30);
-    let shown = scene.monitor("site");
+    let shown = fixture.monitor("site");
     assert_eq!(shown["status"], "down");
 
     target.behave(Behaviour::well());
-    let mended = std::time::Instant::now();
-    let resolved = scene.wait_for("incident.resolved", "site");
+    let restored = std::time::Instant::now();
+    let resolved = fixture.wait_for("incident.resolved", "site");
     close(
         duration(&resolved),
-        mended.duration_since(broken),
+        restored.duration_since(broken),
         EVERY * 2,
     );
-    scene.wait_for_mail("UP: ", &place(&target.url()));
+    fixture.wait_for_mail("UP: ", &place(&target.url()));
 
-    scene.let_slots_pass(3);
-    assert_eq!(scene.told("site"), ["incident.opened", "incident.resolved"]);
-    assert_eq!(scene.mailed(&place(&target.url())).len(), 2);
+    fixture.let_slots_pass(3);
+    assert_eq!(
+        fixture.told("site"),
+        ["incident.opened", "incident.resolved"]
+    );
+    assert_eq!(fixture.mailed(&place(&target.url())).len(), 2);
     assert_eq!(opened.incident(), resolved.incident());
 }
 
 #[test]
 fn quorum_any_alerts_for_one_region_but_not_for_one_lost_packet() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &["--quorum", "any"]);
+    fixture.watch("site", &target.url(), &["--quorum", "any"]);
 
-    // One failing answer only: the second look, a second later, is well again.
+    // Only one response fails. The confirmation check a second later succeeds.
     target.behave_once_in("us-east", Behaviour::status(503));
     wait::until_true("us-east saw one failure", EVERY * 10, || {
         first_answer(&target, 503).is_some()
@@ -108,19 +114,19 @@ fn quorum_any_alerts_for_one_region_but_not_for_one_lost_packet() {
     target.wait_for_hits(&REGIONS, 4, EVERY * 20);
     let failures = target.hits().iter().filter(|hit| hit.status == 503).count();
     assert_eq!(failures, 1);
-    assert_eq!(scene.messages(), 0);
+    assert_eq!(fixture.messages(), 0);
 
     target.behave_in("us-east", Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     assert_eq!(opened.regions("failing"), ["us-east"]);
 }
 
 #[test]
 fn an_alert_does_not_wait_for_the_interval() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     let url = target.url();
-    scene.cli.ok(&[
+    fixture.cli.ok(&[
         "monitor",
         "add",
         "slow",
@@ -131,14 +137,14 @@ fn an_alert_does_not_wait_for_the_interval() {
         "--timeout",
         "2s",
     ]);
-    scene.wait_for_status("slow", "up");
+    fixture.wait_for_status("slow", "up");
 
     target.behave(Behaviour::status(503));
-    let within = Duration::from_secs(40);
+    let timeout = Duration::from_secs(40);
     let opened =
-        scene
+        fixture
             .receiver
-            .wait_for(crate::scene::HOOK, "incident.opened", within, |delivery| {
+            .wait_for(crate::scene::HOOK, "incident.opened", timeout, |delivery| {
                 delivery.kind() == "incident.opened"
             });
     let broken = first_answer(&target, 503).unwrap();
@@ -151,17 +157,17 @@ fn an_alert_does_not_wait_for_the_interval() {
 
 #[test]
 fn a_new_monitor_is_checked_immediately_in_every_region() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     let url = target.url();
-    scene
+    fixture
         .cli
         .ok(&["monitor", "add", "rare", "--http", &url, "--every", "1d"]);
     let added = std::time::Instant::now();
     wait::until_true("every region has checked", SOON, || {
         REGIONS.iter().all(|region| target.hits_from(region) > 0)
     });
-    scene.wait_for_status("rare", "up");
+    fixture.wait_for_status("rare", "up");
     for region in REGIONS {
         assert_eq!(target.hits_from(region), 1, "{region}");
     }

@@ -11,15 +11,15 @@ use vigilmon_tests::wait;
 use crate::scene::{EVERY, SOON, Scene};
 
 const MONITOR: &str = "flask";
-/// How often each region must have checked after what happened.
+/// The number of results required from each region after a disruption.
 const RESULTS: usize = 4;
 
 #[test]
 fn a_rolling_restart_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    // No request may fail here, so each is given the time that a fork may take.
-    let scene = watched(&flask, "2s");
+    // No request may fail here, so the timeout allows for forking a worker.
+    let fixture = watched(&flask, "2s");
     for _ in 0..3 {
         let before = flask.workers();
         assert_eq!(before.len(), 2);
@@ -28,7 +28,7 @@ fn a_rolling_restart_of_the_target_causes_no_alert() {
             let now = flask.workers();
             now.len() == 2 && !now.iter().any(|id| before.contains(id))
         });
-        nothing_was_heard(&scene, true);
+        nothing_was_heard(&fixture, true);
     }
 }
 
@@ -36,7 +36,7 @@ fn a_rolling_restart_of_the_target_causes_no_alert() {
 fn a_killed_worker_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    let scene = watched(&flask, "1s");
+    let fixture = watched(&flask, "1s");
     let before = flask.workers();
     let victim = i32::try_from(before[0]).ok().and_then(Pid::from_raw);
     kill_process(victim.unwrap(), Signal::KILL).unwrap();
@@ -44,28 +44,28 @@ fn a_killed_worker_of_the_target_causes_no_alert() {
         let now = flask.workers();
         now.len() == 2 && !now.contains(&before[0])
     });
-    // A request that dies with its worker is one region's; the second look of all is well.
-    nothing_was_heard(&scene, false);
+    // A request that dies with its worker affects one region, and the confirmation checks succeed.
+    nothing_was_heard(&fixture, false);
 }
 
-/// A scene in which it is checked so often, and each check may take as long.
+/// Monitors the application with `every` as both interval and timeout.
 fn watched(flask: &Application, every: &str) -> Scene {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let add = ["monitor", "add", MONITOR, "--http", &flask.url("/health")];
-    let more = ["--json", r#"$.status == "ok""#];
+    let assertion = ["--json", r#"$.status == "ok""#];
     let times = ["--every", every, "--timeout", every];
-    scene.cli.ok(&[&add[..], &more, &times].concat());
-    scene.wait_for_status(MONITOR, "up");
-    scene
+    fixture.cli.ok(&[&add[..], &assertion, &times].concat());
+    fixture.wait_for_status(MONITOR, "up");
+    fixture
 }
 
-/// Waits for results of every region from now on, and fails if anybody was told anything, or, where
-/// no request may fail, if any region ever saw one fail; what an agent could not do is no failure.
+/// Waits for new results from every region, and asserts that no notification was sent. With
+/// `none_failed`, also asserts that no check ever failed. Inconclusive results are not failures.
 #[track_caller]
-fn nothing_was_heard(scene: &Scene, none_failed: bool) {
+fn nothing_was_heard(fixture: &Scene, none_failed: bool) {
     let now = SystemTime::now();
     let results = || {
-        scene
+        fixture
             .cli
             .rows(&["monitor", "results", MONITOR, "--since", "10m"])
     };
@@ -81,9 +81,9 @@ fn nothing_was_heard(scene: &Scene, none_failed: bool) {
     let failed = |result: &Value| !["up", "inconclusive"].contains(&outcome(result));
     let failed: Vec<Value> = results().into_iter().filter(failed).collect();
     assert!(failed.is_empty() || !none_failed, "{failed:#?}");
-    assert_eq!(scene.messages(), 0);
-    assert_eq!(scene.cli.rows(&["incident", "list"]).len(), 0);
-    assert_eq!(scene.monitor(MONITOR)["status"], "up");
+    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
+    assert_eq!(fixture.monitor(MONITOR)["status"], "up");
 }
 
 #[track_caller]

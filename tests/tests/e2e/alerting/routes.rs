@@ -10,22 +10,22 @@ use vigilmon_tests::wait;
 use crate::heartbeats::time;
 use crate::scene::{HOOK, MAIL, SOON, Scene, place, wall};
 
-/// The channel and inbox that steps lead to.
+/// The name of the escalation channel and of its inbox.
 const LATER: &str = "later";
 
-/// With a third channel, and a route that takes all there, after so long.
+/// Starts with a route that escalates every incident after the given delay.
 fn escalating(after: &str) -> Scene {
-    let scene = Scene::start();
-    add_later(&scene);
+    let fixture = Scene::start();
+    add_later(&fixture);
     let step = format!("{after}={LATER}");
-    scene
+    fixture
         .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--then", &step]);
-    scene
+    fixture
 }
 
-fn add_later(scene: &Scene) {
-    let (url, secret) = (scene.receiver.url(LATER), receiver::SECRET);
+fn add_later(fixture: &Scene) {
+    let (url, secret) = (fixture.receiver.url(LATER), receiver::SECRET);
     let add = [
         "channel",
         "add",
@@ -35,27 +35,27 @@ fn add_later(scene: &Scene) {
         "--secret",
         secret,
     ];
-    scene.cli.ok(&add);
+    fixture.cli.ok(&add);
 }
 
-/// What the third channel was told of a monitor.
-fn told_later(scene: &Scene, monitor: &str) -> Vec<String> {
-    let messages = scene.receiver.messages(LATER).into_iter();
+/// The event types that the escalation channel received for a monitor.
+fn told_later(fixture: &Scene, monitor: &str) -> Vec<String> {
+    let messages = fixture.receiver.messages(LATER).into_iter();
     let about = messages.filter(|delivery| delivery.monitor() == monitor);
     about.map(|delivery| delivery.kind().to_owned()).collect()
 }
 
 #[track_caller]
-fn wait_for_later(scene: &Scene, kind: &str, monitor: &str) -> receiver::Delivery {
+fn wait_for_later(fixture: &Scene, kind: &str, monitor: &str) -> receiver::Delivery {
     let what = format!("{kind} of {monitor}");
-    scene.receiver.wait_for(LATER, &what, SOON, |delivery| {
+    fixture.receiver.wait_for(LATER, &what, SOON, |delivery| {
         delivery.kind() == kind && delivery.monitor() == monitor
     })
 }
 
 #[test]
 fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let to = [HOOK, MAIL].join(",");
     let add = [
         "route",
@@ -66,45 +66,45 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
         "--to",
         &to,
     ];
-    scene.cli.ok(&add);
+    fixture.cli.ok(&add);
     let (shop, blog) = (Target::start(), Target::start());
-    scene.watch("shop", &shop.url(), &["--severity", "critical"]);
-    scene.watch("blog", &blog.url(), &["--severity", "warning"]);
+    fixture.watch("shop", &shop.url(), &["--severity", "critical"]);
+    fixture.watch("blog", &blog.url(), &["--severity", "warning"]);
 
     blog.behave(Behaviour::status(503));
     wait::until_a_command_says("the blog's incident is open", SOON, || {
-        scene.cli.rows(&["incident", "list", "--open"]).len() == 1
+        fixture.cli.rows(&["incident", "list", "--open"]).len() == 1
     });
     shop.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "shop");
-    scene.wait_for_mail("DOWN: ", &place(&shop.url()));
+    fixture.wait_for("incident.opened", "shop");
+    fixture.wait_for_mail("DOWN: ", &place(&shop.url()));
     shop.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "shop");
-    scene.wait_for_mail("UP: ", &place(&shop.url()));
+    fixture.wait_for("incident.resolved", "shop");
+    fixture.wait_for_mail("UP: ", &place(&shop.url()));
 
-    assert_eq!(scene.told("blog"), Vec::<String>::new());
-    assert_eq!(scene.mailed(&place(&blog.url())), Vec::<String>::new());
+    assert_eq!(fixture.told("blog"), Vec::<String>::new());
+    assert_eq!(fixture.mailed(&place(&blog.url())), Vec::<String>::new());
 }
 
 #[test]
 fn a_monitors_channels_are_notified_in_addition_to_routes() {
-    let scene = Scene::with_email();
-    scene.cli.ok(&["route", "add", "all", "--to", HOOK]);
+    let fixture = Scene::with_email();
+    fixture.cli.ok(&["route", "add", "all", "--to", HOOK]);
     let target = Target::start();
-    scene.watch("site", &target.url(), &["--notify", MAIL]);
+    fixture.watch("site", &target.url(), &["--notify", MAIL]);
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "site");
-    scene.wait_for_mail("DOWN: ", &place(&target.url()));
+    fixture.wait_for("incident.opened", "site");
+    fixture.wait_for_mail("DOWN: ", &place(&target.url()));
 }
 
 #[test]
 fn an_escalation_channel_receives_an_unacknowledged_incident_and_its_resolution() {
-    let scene = escalating("2s");
+    let fixture = escalating("2s");
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    let first = scene.wait_for("incident.opened", "site");
-    let second = wait_for_later(&scene, "incident.opened", "site");
+    let first = fixture.wait_for("incident.opened", "site");
+    let second = wait_for_later(&fixture, "incident.opened", "site");
 
     assert_eq!(second.incident(), first.incident());
     assert!(first.body["data"]["step"].is_null());
@@ -115,74 +115,76 @@ fn an_escalation_channel_receives_an_unacknowledged_incident_and_its_resolution(
     assert!(waited >= Duration::from_secs(2), "{waited:?}");
 
     target.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "site");
-    wait_for_later(&scene, "incident.resolved", "site");
+    fixture.wait_for("incident.resolved", "site");
+    wait_for_later(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];
-    assert_eq!(told_later(&scene, "site"), both);
-    assert_eq!(scene.told("site"), both);
+    assert_eq!(told_later(&fixture, "site"), both);
+    assert_eq!(fixture.told("site"), both);
 }
 
-/// The step of another incident, which began later, is the sign that this one's time has passed.
+/// The escalation of a later incident proves that the acknowledged incident's step was due.
 #[test]
 fn an_acknowledgment_stops_escalation_but_not_the_recovery_notification() {
     let after = Duration::from_secs(15);
-    let scene = escalating("15s");
-    let (taken, left) = (Target::start(), Target::start());
-    scene.watch("taken", &taken.url(), &[]);
-    scene.watch("left", &left.url(), &[]);
-    taken.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "taken");
-    scene.cli.ok(&["incident", "ack", opened.incident()]);
-    left.behave(Behaviour::status(503));
-    let within = after + SOON;
-    scene.receiver.wait_for(LATER, "the step", within, |told| {
-        told.kind() == "incident.opened" && told.monitor() == "left"
-    });
+    let fixture = escalating("15s");
+    let (acknowledged, unacknowledged) = (Target::start(), Target::start());
+    fixture.watch("taken", &acknowledged.url(), &[]);
+    fixture.watch("left", &unacknowledged.url(), &[]);
+    acknowledged.behave(Behaviour::status(503));
+    let opened = fixture.wait_for("incident.opened", "taken");
+    fixture.cli.ok(&["incident", "ack", opened.incident()]);
+    unacknowledged.behave(Behaviour::status(503));
+    let timeout = after + SOON;
+    fixture
+        .receiver
+        .wait_for(LATER, "the step", timeout, |notified| {
+            notified.kind() == "incident.opened" && notified.monitor() == "left"
+        });
 
-    taken.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "taken");
-    left.behave(Behaviour::well());
-    wait_for_later(&scene, "incident.resolved", "left");
-    assert_eq!(told_later(&scene, "taken"), Vec::<String>::new());
-    let told = ["incident.opened", "incident.updated", "incident.resolved"];
-    assert_eq!(scene.told("taken"), told);
+    acknowledged.behave(Behaviour::well());
+    fixture.wait_for("incident.resolved", "taken");
+    unacknowledged.behave(Behaviour::well());
+    wait_for_later(&fixture, "incident.resolved", "left");
+    assert_eq!(told_later(&fixture, "taken"), Vec::<String>::new());
+    let notified = ["incident.opened", "incident.updated", "incident.resolved"];
+    assert_eq!(fixture.told("taken"), notified);
 }
 
 #[test]
 fn an_escalation_step_survives_a_restart() {
-    let mut scene = escalating("6s");
+    let mut fixture = escalating("6s");
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "site");
-    assert_eq!(told_later(&scene, "site"), Vec::<String>::new());
+    fixture.wait_for("incident.opened", "site");
+    assert_eq!(told_later(&fixture, "site"), Vec::<String>::new());
 
-    scene.restart();
-    wait_for_later(&scene, "incident.opened", "site");
+    fixture.restart();
+    wait_for_later(&fixture, "incident.opened", "site");
     target.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "site");
-    wait_for_later(&scene, "incident.resolved", "site");
+    fixture.wait_for("incident.resolved", "site");
+    wait_for_later(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];
-    assert_eq!(told_later(&scene, "site"), both);
-    assert_eq!(scene.told("site"), both);
+    assert_eq!(told_later(&fixture, "site"), both);
+    assert_eq!(fixture.told("site"), both);
 }
 
 #[test]
 fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch(
+    fixture.watch(
         "site",
         &target.url(),
         &["--severity", "critical", "--label", "team=core"],
     );
-    let text = scene.cli.ok(&["route", "explain", "site"]);
+    let text = fixture.cli.ok(&["route", "explain", "site"]);
     assert!(
         text.contains("default: all channels (no routes or notify setting)"),
         "{text}"
     );
 
-    add_later(&scene);
+    add_later(&fixture);
     let step = format!("5m={LATER}");
     let routes: [&[&str]; 3] = [
         &[
@@ -206,7 +208,7 @@ fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
         ],
     ];
     for route in routes {
-        scene.cli.ok(&[&["route", "add"], route].concat());
+        fixture.cli.ok(&[&["route", "add"], route].concat());
     }
     let expected = "\
 global incidents of site (critical)
@@ -226,8 +228,8 @@ regional incidents of site (warning)
     scope: matches only global (not regional)
     label: requires team=web, but the monitor has team=core
 ";
-    assert_eq!(scene.cli.ok(&["route", "explain", "site"]), expected);
-    let explained = scene.cli.json(&["route", "explain", "site"]);
+    assert_eq!(fixture.cli.ok(&["route", "explain", "site"]), expected);
+    let explained = fixture.cli.json(&["route", "explain", "site"]);
     let later = json!({
         "channel": LATER,
         "after_seconds": 300,
@@ -241,17 +243,17 @@ regional incidents of site (warning)
 
 #[test]
 fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("shop", &target.url(), &["--severity", "warning"]);
+    fixture.watch("shop", &target.url(), &["--severity", "warning"]);
     let warned = |words: &[&str], names: &str| {
-        let done = scene.cli.run(words);
+        let done = fixture.cli.run(words);
         assert_eq!(done.code, 0, "{done:#?}");
         let warning = format!("warning: no channel is notified when {names}");
         assert!(done.err.contains(&warning), "{warning}: {done:#?}");
     };
     let silent = |words: &[&str]| {
-        let done = scene.cli.run(words);
+        let done = fixture.cli.run(words);
         assert!(done.code == 0 && !done.err.contains("warning"), "{done:#?}");
     };
     let critical = [
@@ -288,15 +290,15 @@ fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
     silent(&["monitor", "edit", "blog", "--notify", HOOK]);
     warned(&["monitor", "edit", "blog", "--notify", ""], "blog fails");
 
-    let doctor = scene.cli.rows(&["doctor"]);
+    let doctor = fixture.cli.rows(&["doctor"]);
     let alarms = doctor.iter().filter(|row| row["check"] == "alarms");
     let texts: Vec<&str> = alarms.filter_map(|row| row["text"].as_str()).collect();
-    let told = |name| format!("no channel is notified when {name} fails");
-    assert_eq!(texts[..3], ["blog", "nightly", "shop"].map(told));
+    let warning_for = |name| format!("no channel is notified when {name} fails");
+    assert_eq!(texts[..3], ["blog", "nightly", "shop"].map(warning_for));
     assert_eq!(texts[3..], ["no route sends alerts to mail"]);
 
     silent(&["route", "add", "all", "--to", MAIL]);
-    let removed = scene.cli.json(&["route", "remove", "all"]);
+    let removed = fixture.cli.json(&["route", "remove", "all"]);
     assert_eq!(
         removed["unheard"]["names"],
         json!(["blog", "nightly", "shop"])
@@ -306,12 +308,12 @@ fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
 
 #[test]
 fn a_route_that_matches_nothing_is_saved_with_a_warning() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("shop", &target.url(), &["--label", "team=web"]);
+    fixture.watch("shop", &target.url(), &["--label", "team=web"]);
     let told = |name: &str, label: &str| {
         let add = ["route", "add", name, "--label", label, "--to", HOOK];
-        let done = scene.cli.run(&add);
+        let done = fixture.cli.run(&add);
         assert_eq!(done.code, 0, "{done:#?}");
         done.err
             .contains(&format!("{name} does not match any existing monitor"))
@@ -322,7 +324,7 @@ fn a_route_that_matches_nothing_is_saved_with_a_warning() {
 
 #[test]
 fn an_edited_route_keeps_unspecified_fields() {
-    let scene = escalating("5m");
+    let fixture = escalating("5m");
     let edit = [
         "route",
         "edit",
@@ -332,18 +334,18 @@ fn an_edited_route_keeps_unspecified_fields() {
         "--rename",
         "loud",
     ];
-    scene.cli.ok(&edit);
-    let shown = scene.cli.json(&["route", "show", "loud"]);
+    fixture.cli.ok(&edit);
+    let shown = fixture.cli.json(&["route", "show", "loud"]);
     assert_eq!(shown["severity"], json!(["critical", "warning"]));
     let then = json!([{ "after_seconds": 300, "to": [LATER] }]);
     assert_eq!((&shown["to"], &shown["then"]), (&json!([HOOK]), &then));
-    let text = scene.cli.ok(&["route", "show", "loud"]);
+    let text = fixture.cli.ok(&["route", "show", "loud"]);
     assert!(text.contains("Escalation    after 5m → later"), "{text}");
 
-    scene
+    fixture
         .cli
         .ok(&["route", "edit", "loud", "--then", "", "--severity", ""]);
-    let shown = scene.cli.json(&["route", "show", "loud"]);
+    let shown = fixture.cli.json(&["route", "show", "loud"]);
     assert_eq!(
         (&shown["severity"], &shown["then"]),
         (&json!([]), &json!([]))
@@ -352,28 +354,28 @@ fn an_edited_route_keeps_unspecified_fields() {
 
 #[test]
 fn steps_are_configured_as_code_and_exported() {
-    let scene = Scene::with_email();
-    add_later(&scene);
+    let fixture = Scene::with_email();
+    add_later(&fixture);
     let text = format!(
         "routes:
   - {{name: all, to: {HOOK}, then: [{{after: 5m, to: {LATER}}}, {{after: 1h, to: {MAIL}}}]}}
 "
     );
-    std::fs::write(scene.up.folder().join("routes.yaml"), text).unwrap();
+    std::fs::write(fixture.up.folder().join("routes.yaml"), text).unwrap();
     let apply = ["apply", "-f", "routes.yaml"];
-    scene.cli.ok(&apply);
-    assert_eq!(scene.cli.ok(&apply), "no changes\n");
-    let shown = scene.cli.json(&["route", "show", "all"]);
+    fixture.cli.ok(&apply);
+    assert_eq!(fixture.cli.ok(&apply), "no changes\n");
+    let shown = fixture.cli.json(&["route", "show", "all"]);
     let then = json!([
         { "after_seconds": 300, "to": [LATER] },
         { "after_seconds": 3600, "to": [MAIL] },
     ]);
     assert_eq!(shown["then"], then);
 
-    let export = scene.cli.ok(&["export"]);
-    std::fs::write(scene.up.folder().join("export.yaml"), export).unwrap();
+    let export = fixture.cli.ok(&["export"]);
+    std::fs::write(fixture.up.folder().join("export.yaml"), export).unwrap();
     assert_eq!(
-        scene.cli.ok(&["apply", "-f", "export.yaml"]),
+        fixture.cli.ok(&["apply", "-f", "export.yaml"]),
         "no changes\n"
     );
 }

@@ -18,7 +18,7 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-/// A channel of each service, called as its receiver.
+/// Adds a channel for each service, named after its mock endpoint.
 fn add_all(cli: &Cli, services: &Services) {
     let url = services.url("");
     for channel in [
@@ -34,21 +34,21 @@ fn add_all(cli: &Cli, services: &Services) {
 
 #[test]
 fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
-    let (mut scene, services, site) = (Scene::with_email(), Services::start(), Target::start());
-    let cli = scene.up.cli();
+    let (mut fixture, services, site) = (Scene::with_email(), Services::start(), Target::start());
+    let cli = fixture.up.cli();
     add_all(&cli, &services);
     cli.ok(&words(
         "route add all --to pagerduty,telegram,teams,bare,ntfy,mail --then 30s=hook",
     ));
-    scene.watch("api", &site.url(), &[]);
+    fixture.watch("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     for service in ["telegram", "teams", "bare", "ntfy"] {
-        let said = services.wait_for(service, 1, SOON)[0].to_string();
+        let payload = services.wait_for(service, 1, SOON)[0].to_string();
         for part in ["DOWN: ", "503 Service Unavailable", "/incidents/", "/ack/"] {
-            assert!(said.contains(part), "{service}: {said}");
+            assert!(payload.contains(part), "{service}: {payload}");
         }
     }
-    let mail = scene.wait_for_mail("DOWN: ", "api");
+    let mail = fixture.wait_for_mail("DOWN: ", "api");
     assert!(mail.text.unwrap().contains("/ack/") && mail.html.unwrap().contains("/ack/"));
     let push = services.wait_for("ntfy", 1, SOON).remove(0);
     assert_eq!(push["priority"], 5);
@@ -65,7 +65,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
         [status(Method::POST, link), status(Method::POST, link)],
         [200; 2]
     );
-    // A step is decided when it is due.
+    // An escalation step is evaluated only when it is due.
     wait::until_a_command_says("the step is called off", 3 * SOON, || {
         step() == "suppressed"
     });
@@ -100,7 +100,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
         "{again:#?}"
     );
 
-    let mut shown = scene.up.process().log();
+    let mut shown = fixture.up.process().log();
     for line in [
         "export",
         "channel list -o json",
@@ -108,10 +108,10 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
     ] {
         shown.push_str(&cli.ok(&words(line)));
     }
-    scene.up.stop();
+    fixture.up.stop();
     for secret in [CANARY, link.rsplit_once('/').unwrap().1] {
         assert!(!shown.contains(secret), "{shown}");
-        clean_folder(&scene.up.data(), secret);
+        clean_folder(&fixture.up.data(), secret);
     }
 }
 
@@ -155,12 +155,12 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
         ))
     };
     let elsewhere = Services::start();
-    let refused = telegram(&elsewhere.url(""));
+    let rejected = telegram(&elsewhere.url(""));
     assert!(
-        refused
+        rejected
             .err
             .contains("cannot be reused when the host changes"),
-        "{refused:#?}"
+        "{rejected:#?}"
     );
     assert_eq!(telegram("keep").code, 0);
     assert!(!test("telegram").contains("moved"));
@@ -176,7 +176,7 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
             .replace("TOKEN", TELEGRAM_TOKEN);
         cli.run(&words(&format!("channel add x {flags}")))
     };
-    for (flags, said) in [
+    for (flags, expected) in [
         (
             "--telegram TOKEN --url URL",
             "--telegram: does not specify a chat",
@@ -195,11 +195,11 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
     ] {
         let done = add(flags);
         assert!(
-            done.code != 0 && done.err.contains(said) && !done.err.contains(CANARY),
+            done.code != 0 && done.err.contains(expected) && !done.err.contains(CANARY),
             "{done:#?}"
         );
     }
-    for (flags, said) in [
+    for (flags, expected) in [
         ("--telegram TOKEN --chat -7 --url URL", "chat not found"),
         ("--telegram 1:wrong:7 --url URL", "401: Unauthorized"),
         ("--pagerduty short --url URL/v2/enqueue", "400: Length of"),
@@ -208,7 +208,7 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
         assert_eq!(add(flags).code, 0, "{flags}");
         let done = cli.run(&["channel", "test", "x"]);
         assert!(
-            done.code == 1 && done.err.contains(said) && !done.err.contains(CANARY),
+            done.code == 1 && done.err.contains(expected) && !done.err.contains(CANARY),
             "{done:#?}"
         );
         cli.ok(&["channel", "remove", "x"]);
@@ -217,34 +217,34 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
 
 #[test]
 fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
-    let (scene, services, site) = (Scene::with_email(), Services::start(), Target::start());
+    let (fixture, services, site) = (Scene::with_email(), Services::start(), Target::start());
     let (file, url) = (
-        scene.up.folder().join("duty.yaml"),
+        fixture.up.folder().join("duty.yaml"),
         services.url("/v2/enqueue"),
     );
     let apply = |digit: &str| {
         let settings = format!("key: k{}, url: '{url}'", digit.repeat(31));
         let yaml = format!("channels: [{{name: duty, pagerduty: {{{settings}}}}}]");
         std::fs::write(&file, yaml).unwrap();
-        let done = scene.cli.run(&["apply", "-f", file.to_str().unwrap()]);
+        let done = fixture.cli.run(&["apply", "-f", file.to_str().unwrap()]);
         assert_eq!(done.code, 0, "{done:#?}");
         done.err
     };
     apply("1");
     assert!(!apply("2").contains("PagerDuty"));
-    scene.watch("api", &site.url(), &[]);
+    fixture.watch("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     services.wait_for("pagerduty", 1, SOON);
     wait::until_a_command_says("the incident is listed", SOON, || {
-        !scene.cli.rows(&["incident", "list"]).is_empty()
+        !fixture.cli.rows(&["incident", "list"]).is_empty()
     });
 
     let warned = apply("3");
     assert!(warned.contains("warning: duty: PagerDuty"), "{warned}");
 
-    let editor = Visit::begin(&scene.up, "editor");
+    let editor = Visit::begin(&fixture.up, "editor");
     let form = "/alerts/channels/duty/edit";
-    let save = |typed: &[(&str, &str)]| editor.send_form(form, &editor.look(form), typed);
+    let save = |fields: &[(&str, &str)]| editor.send_form(form, &editor.look(form), fields);
     assert_eq!(save(&[]).status, 303);
     let page = save(&[("pagerduty.key", PAGERDUTY_KEY)]).body;
     assert!(

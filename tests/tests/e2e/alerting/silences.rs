@@ -20,9 +20,9 @@ fn words(line: &str) -> Vec<&str> {
 
 /// Waits until the webhook's deliveries have this text.
 #[track_caller]
-fn deliveries_say(scene: &Scene, text: &str) {
+fn deliveries_say(fixture: &Scene, text: &str) {
     wait::until_a_command_says(text, SOON, || {
-        scene
+        fixture
             .cli
             .json(&["channel", "deliveries", HOOK])
             .to_string()
@@ -61,67 +61,67 @@ fn a_restart_keeps_the_regions_and_does_not_recreate_an_ended_window() {
 
 #[test]
 fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
-    let scene = Scene::with_email();
-    let [stays, mends, earlier] = ["stays", "mends", "earlier"].map(|name| {
+    let fixture = Scene::with_email();
+    let [stays, recovers, earlier] = ["stays", "mends", "earlier"].map(|name| {
         let target = Target::start();
-        scene.watch(name, &target.url(), &["--label", "team=db"]);
+        fixture.watch(name, &target.url(), &["--label", "team=db"]);
         target
     });
     earlier.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "earlier");
-    scene.cli.ok(&words(
+    fixture.wait_for("incident.opened", "earlier");
+    fixture.cli.ok(&words(
         "maintenance add upgrade --label team=db --for 1h --reason <b>disks",
     ));
 
     earlier.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "earlier");
-    for (name, target) in [("stays", &stays), ("mends", &mends)] {
+    fixture.wait_for("incident.resolved", "earlier");
+    for (name, target) in [("stays", &stays), ("mends", &recovers)] {
         target.behave(Behaviour::status(503));
-        scene.wait_for_status(name, "down");
+        fixture.wait_for_status(name, "down");
     }
-    mends.behave(Behaviour::well());
-    scene.wait_for_status("mends", "up");
-    deliveries_say(&scene, "held by maintenance upgrade (<b>disks)");
+    recovers.behave(Behaviour::well());
+    fixture.wait_for_status("mends", "up");
+    deliveries_say(&fixture, "held by maintenance upgrade (<b>disks)");
     for line in [
         "monitor show stays",
         "route explain stays",
         &format!("channel deliveries {HOOK}"),
     ] {
         assert!(
-            scene.cli.ok(&words(line)).contains("maintenance upgrade"),
+            fixture.cli.ok(&words(line)).contains("maintenance upgrade"),
             "{line}"
         );
     }
     assert!(
-        !scene
+        !fixture
             .cli
             .ok(&words("monitor show witness"))
             .contains("maintenance")
     );
-    let open = &scene.cli.rows(&words("incident list --open"))[0];
-    let page = Visit::begin(&scene.up, "viewer")
+    let open = &fixture.cli.rows(&words("incident list --open"))[0];
+    let page = Visit::begin(&fixture.up, "viewer")
         .look(&format!("/incidents/{}", open["id"].as_str().unwrap()))
         .body;
     assert!(
         page.contains("<dt>Silenced</dt>") && !page.contains("<b>disks"),
         "{page}"
     );
-    assert_eq!(scene.told("stays"), [""; 0]);
+    assert_eq!(fixture.told("stays"), [""; 0]);
 
-    scene.cli.ok(&words("maintenance remove upgrade"));
-    scene.wait_for("incident.opened", "stays");
-    deliveries_say(&scene, "the problem ended before the silence did");
-    scene.let_slots_pass(2);
-    assert_eq!(scene.told("stays"), ["incident.opened"]);
-    assert_eq!(scene.told("mends"), [""; 0]);
+    fixture.cli.ok(&words("maintenance remove upgrade"));
+    fixture.wait_for("incident.opened", "stays");
+    deliveries_say(&fixture, "the problem ended before the silence did");
+    fixture.let_slots_pass(2);
+    assert_eq!(fixture.told("stays"), ["incident.opened"]);
+    assert_eq!(fixture.told("mends"), [""; 0]);
     assert_eq!(
-        scene.told("earlier"),
+        fixture.told("earlier"),
         ["incident.opened", "incident.resolved"]
     );
-    assert_eq!(scene.cli.rows(&words("maintenance list")).len(), 0);
-    assert!(scene.cli.rows(&words("maintenance list --all"))[0]["ended_at"].is_string());
+    assert_eq!(fixture.cli.rows(&words("maintenance list")).len(), 0);
+    assert!(fixture.cli.rows(&words("maintenance list --all"))[0]["ended_at"].is_string());
     assert!(
-        scene
+        fixture
             .cli
             .json(&["audit"])
             .to_string()
@@ -131,22 +131,23 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
 
 #[test]
 fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
-    let ward = Ward::start();
-    let url = ward.add("job", &["--every", "1h"]);
-    ward.cli
+    let fixture = Ward::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    fixture
+        .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1h"]);
-    let viewer = Visit::begin(&ward.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     let deliveries = || {
         let page = viewer.look(&format!("/alerts/channels/{HOOK}"));
-        [ward.cli.ok(&["channel", "deliveries", HOOK]), page.body]
+        [fixture.cli.ok(&["channel", "deliveries", HOOK]), page.body]
     };
     ping(&format!("{url}/fail"));
-    ward.wait_for("incident.opened", "job");
+    fixture.wait_for("incident.opened", "job");
     for listed in deliveries() {
         assert!(listed.contains("reminder 1: job"), "{listed}");
     }
     ping(&url);
-    ward.wait_for("incident.resolved", "job");
+    fixture.wait_for("incident.resolved", "job");
     for listed in deliveries() {
         assert!(!listed.contains("reminder"), "{listed}");
     }
@@ -154,62 +155,63 @@ fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
 
 #[test]
 fn a_silence_expires() {
-    let ward = Ward::start();
-    let url = ward.add("job", &["--every", "1h"]);
-    ward.cli.ok(&words("silence add --monitor job --for 8s"));
+    let fixture = Ward::start();
+    let url = fixture.add("job", &["--every", "1h"]);
+    fixture.cli.ok(&words("silence add --monitor job --for 8s"));
     ping(&format!("{url}/fail"));
     assert!(
-        ward.cli
+        fixture
+            .cli
             .json(&["channel", "deliveries", HOOK])
             .to_string()
             .contains("held by silence")
     );
-    ward.wait_for("incident.opened", "job");
+    fixture.wait_for("incident.opened", "job");
 }
 
 #[test]
 fn a_held_warning_is_sent_only_if_it_still_applies() {
-    let (scene, slow) = (Scene::with_email(), Target::start());
+    let (fixture, slow) = (Scene::with_email(), Target::start());
     slow.behave(Behaviour {
         after: std::time::Duration::from_millis(100),
         ..Behaviour::well()
     });
-    scene.cli.ok(&words("maintenance add quiet --for 1h"));
+    fixture.cli.ok(&words("maintenance add quiet --for 1h"));
     for name in ["slow", "paused"] {
-        scene.cli.ok(&words(&format!(
+        fixture.cli.ok(&words(&format!(
             "monitor add {name} --http {} --every 1s --timeout 1s --degraded-latency 50ms",
             slow.url()
         )));
-        scene.wait_for_status(name, "degraded");
+        fixture.wait_for_status(name, "degraded");
     }
-    scene.cli.ok(&words("monitor pause paused"));
-    assert_eq!(scene.messages(), 0);
+    fixture.cli.ok(&words("monitor pause paused"));
+    assert_eq!(fixture.messages(), 0);
 
-    scene.cli.ok(&words("maintenance remove quiet"));
-    scene.wait_for("monitor.degraded", "slow");
-    scene.cli.ok(&words("monitor pause slow"));
-    scene.wait_for("monitor.degraded_cleared", "slow");
-    deliveries_say(&scene, "the warning no longer applies");
-    assert_eq!(scene.told("paused"), [""; 0]);
+    fixture.cli.ok(&words("maintenance remove quiet"));
+    fixture.wait_for("monitor.degraded", "slow");
+    fixture.cli.ok(&words("monitor pause slow"));
+    fixture.wait_for("monitor.degraded_cleared", "slow");
+    deliveries_say(&fixture, "the warning no longer applies");
+    assert_eq!(fixture.told("paused"), [""; 0]);
 }
 
 #[test]
 fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let nights = format!(
         "silence add --channel {MAIL} --severity Warning,info --at 2099-01-01T22:00 --until 07:00 --every daily"
     );
-    let made = scene
+    let created = fixture
         .up
         .cli()
         .env("TZ", "Europe/Berlin")
         .json(&words(&nights));
-    scene.restart();
+    fixture.restart();
     assert_eq!(
-        scene.cli.json(&words("silence list")),
-        Value::from(vec![made.clone()])
+        fixture.cli.json(&words("silence list")),
+        Value::from(vec![created.clone()])
     );
-    let listed = scene
+    let listed = fixture
         .up
         .cli()
         .env("TZ", "Asia/Kathmandu")
@@ -218,31 +220,33 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
         listed.contains("Sun 2099-01-04 02:45 to 11:45 +0545"),
         "{listed}"
     );
-    scene
+    fixture
         .cli
-        .ok(&["silence", "remove", made["name"].as_str().unwrap()]);
+        .ok(&["silence", "remove", created["name"].as_str().unwrap()]);
 
-    let wrong = scene
+    let invalid = fixture
         .cli
         .run(&words("silence add --monitor none --tz Mars --at noon"));
     assert!(
         ["`none`", "`Mars`", "`noon`", "--for"]
             .iter()
-            .all(|part| wrong.err.contains(part)),
-        "{wrong:?}"
+            .all(|part| invalid.err.contains(part)),
+        "{invalid:?}"
     );
-    let viewer = scene.cli.ok(&words("token add --role viewer --label wall"));
-    let denied = scene
+    let viewer = fixture
+        .cli
+        .ok(&words("token add --role viewer --label wall"));
+    let denied = fixture
         .cli
         .run(&["--token", viewer.trim(), "silence", "add", "--for", "1h"]);
     assert!(denied.err.contains("the viewer role cannot"), "{denied:?}");
     assert_eq!(
-        scene.cli.rows(&words("silence list --all")).len(),
+        fixture.cli.rows(&words("silence list --all")).len(),
         0,
         "what never began leaves no record"
     );
     assert!(
-        scene
+        fixture
             .cli
             .run(&words("silence add --label team=none --for 1h"))
             .err
@@ -250,7 +254,8 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
     );
 }
 
-/// Killed before, in and after the commits that end the silence and release the message.
+/// Kills the coordinator before, during and after the commits that end the silence and release the
+/// notification.
 #[test]
 fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
     let points = [
@@ -265,55 +270,55 @@ fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
         "before-send",
         "after-send",
     ];
-    let mut scene = Scene::with_email();
-    let (target, armed) = (Target::start(), scene.up.folder().join("armed"));
-    scene.watch("site", &target.url(), &[]);
+    let mut fixture = Scene::with_email();
+    let (target, armed) = (Target::start(), fixture.up.folder().join("armed"));
+    fixture.watch("site", &target.url(), &[]);
     for (round, point) in points.into_iter().enumerate() {
-        let options = crate::scene::options(scene.mail()).args(&["--flap-hold", "0s"]);
-        scene.up.start_again(
+        let options = crate::scene::options(fixture.mail()).args(&["--flap-hold", "0s"]);
+        fixture.up.start_again(
             &options
                 .clone()
                 .fault(&format!("{point}@{}", armed.display())),
         );
-        scene.cli.ok(&words("maintenance add work --for 1h"));
+        fixture.cli.ok(&words("maintenance add work --for 1h"));
         target.behave(Behaviour::status(503));
-        scene.wait_for_status("site", "down");
-        assert_eq!(scene.told("site").len(), 2 * round, "{point}");
+        fixture.wait_for_status("site", "down");
+        assert_eq!(fixture.told("site").len(), 2 * round, "{point}");
 
         fs::write(&armed, "").unwrap();
-        let _may_die = scene.cli.run(&words("maintenance remove work"));
-        scene.up.process().wait(SOON);
+        let _may_die = fixture.cli.run(&words("maintenance remove work"));
+        fixture.up.process().wait(SOON);
         fs::remove_file(&armed).unwrap();
-        scene.up.start_again(&options);
-        let _may_be_done = scene.cli.run(&words("maintenance remove work"));
-        wait::until_true(point, SOON, || scene.told("site").len() > 2 * round);
+        fixture.up.start_again(&options);
+        let _may_be_done = fixture.cli.run(&words("maintenance remove work"));
+        wait::until_true(point, SOON, || fixture.told("site").len() > 2 * round);
         target.behave(Behaviour::well());
-        wait::until_true(point, SOON, || scene.told("site").len() > 2 * round + 1);
+        wait::until_true(point, SOON, || fixture.told("site").len() > 2 * round + 1);
     }
     assert_eq!(
-        scene.told("site"),
+        fixture.told("site"),
         ["incident.opened", "incident.resolved"].repeat(points.len())
     );
 }
 
 #[test]
 fn doctor_and_the_dashboard_show_active_silences() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("shop", &target.url(), &["--label", "team=web"]);
-    scene.watch("blog", &target.url(), &[]);
+    fixture.watch("shop", &target.url(), &["--label", "team=web"]);
+    fixture.watch("blog", &target.url(), &[]);
     for line in [
         "heartbeat add orders --every 1h --label team=web",
         "maintenance add forgotten --label team=web --for 30d --reason <b>racks",
         "maintenance add future --at 2099-01-01T00:00:00Z --for 1h",
     ] {
-        scene.cli.ok(&words(line));
+        fixture.cli.ok(&words(line));
     }
-    let listed = scene.cli.json(&["maintenance", "list"]);
+    let listed = fixture.cli.json(&["maintenance", "list"]);
     let ends_at = listed[0]["next"][0]["ends_at"].as_str().unwrap();
     let scope = "notifications for all monitors and heartbeats with team=web";
 
-    let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     let finding = format!(
         "forgotten (<b>racks) holds {scope} until {}",
         &ends_at[..10]
@@ -323,7 +328,7 @@ fn doctor_and_the_dashboard_show_active_silences() {
         "{doctor}"
     );
 
-    let visit = Visit::begin(&scene.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     let banner = format!("Silenced until <time datetime=\"{}", &ends_at[..19]);
     for path in [
         "/",
@@ -333,21 +338,21 @@ fn doctor_and_the_dashboard_show_active_silences() {
         "/alerts/channels",
         "/alerts/routing",
     ] {
-        let page = visit.look(path).body;
+        let page = viewer.look(path).body;
         assert!(
             page.contains(&banner) && page.contains(scope),
             "{path}: {page}"
         );
         assert!(!page.contains("<b>racks") && !page.contains("maintenance future"));
     }
-    assert!(!visit.look("/monitors/blog").body.contains("Silenced"));
-    scene.cli.ok(&words("maintenance remove forgotten"));
-    assert!(!visit.look("/").body.contains("Silenced"));
+    assert!(!viewer.look("/monitors/blog").body.contains("Silenced"));
+    fixture.cli.ok(&words("maintenance remove forgotten"));
+    assert!(!viewer.look("/").body.contains("Silenced"));
 }
 
 #[test]
 fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let add = "heartbeat add orders --every 1h";
     for line in [
         add,
@@ -355,15 +360,15 @@ fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
         &format!("route add sales --monitor orders --to {HOOK}"),
         "heartbeat remove orders",
     ] {
-        scene.cli.ok(&words(line));
+        fixture.cli.ok(&words(line));
     }
     let reported = || {
-        let doctor = scene.cli.run(&["doctor", "-o", "json"]).out;
+        let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
         ["route sales matches nothing", "holds notifications"].map(|text| doctor.contains(text))
     };
     assert_eq!(reported(), [true, false]);
-    let overview = Visit::begin(&scene.up, "viewer").look("/").body;
+    let overview = Visit::begin(&fixture.up, "viewer").look("/").body;
     assert!(!overview.contains("Silenced"), "{overview}");
-    scene.cli.ok(&words(add));
+    fixture.cli.ok(&words(add));
     assert_eq!(reported(), [false, true]);
 }

@@ -18,24 +18,24 @@ const ALERTMANAGER: &str = "global: {resolve_timeout: 3s}
 route: {receiver: nobody}
 receivers: [{name: nobody}]";
 
-fn add(scene: &Scene, name: &str, url: &str, template: &str) {
-    let file = scene.up.folder().join(name);
+fn add(fixture: &Scene, name: &str, url: &str, template: &str) {
+    let file = fixture.up.folder().join(name);
     std::fs::write(&file, template).unwrap();
     let (file, header) = (
         format!("@{}", file.display()),
         format!("X-Gotify-Key: {CANARY}"),
     );
     let add = ["channel", "add", name, "--webhook", url, "--secret", SECRET];
-    scene
+    fixture
         .cli
         .ok(&[&add[..], &["--template", &file, "--header", &header]].concat());
 }
 
 #[test]
 fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
-    let (scene, site) = (Scene::start(), Target::start());
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("settings.yml"), ALERTMANAGER).unwrap();
+    let (fixture, site) = (Scene::start(), Target::start());
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("settings.yml"), ALERTMANAGER).unwrap();
     let address = format!("127.0.0.1:{}", ports::free());
     let _server = Plan::system("prometheus-alertmanager")
         .args([
@@ -44,8 +44,8 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
             "--cluster.listen-address=",
         ])
         .args([format!("--web.listen-address={address}")])
-        .folder(folder.path())
-        .start(&folder.path().join("log"));
+        .folder(directory.path())
+        .start(&directory.path().join("log"));
     let url = format!("http://{address}/api/v2/alerts");
     let shows = |names: &[&str]| {
         let alerts = get(&url).and_then(|it| serde_json::from_str::<Vec<Value>>(&it.body).ok());
@@ -56,19 +56,19 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
         })
     };
     wait::until_true("Alertmanager answers", SOON, || shows(&[]));
-    add(&scene, "recipe", &url, &blocks(PAGE, "jinja")[0]);
-    scene.cli.ok(&["channel", "test", "recipe"]);
-    scene.watch("api", &site.url(), &[]);
+    add(&fixture, "recipe", &url, &blocks(PAGE, "jinja")[0]);
+    fixture.cli.ok(&["channel", "test", "recipe"]);
+    fixture.watch("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     wait::until_true("it shows the alert", SOON, || shows(&["api"]));
 
     add(
-        &scene,
+        &fixture,
         "endless",
         &url,
         r#"[{"labels": {"alertname": "younger"}}]"#,
     );
-    scene.cli.ok(&["channel", "test", "endless"]);
+    fixture.cli.ok(&["channel", "test", "endless"]);
     wait::until_true("it outlasts a younger one without an end", SOON, || {
         shows(&["api"])
     });
@@ -79,42 +79,42 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
 
 #[test]
 fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
-    let (mut scene, site) = (Scene::start(), Target::start());
+    let (mut fixture, site) = (Scene::start(), Target::start());
     let template = r#"{% if type != "incident.resolved" %}
         {"token": "TOKEN", "title": {{ title[:250] }}, "url": {{ ack_link or link or "" }}}
         {% endif %}"#;
-    let url = scene.receiver.url("push");
-    add(&scene, "push", &url, &template.replace("TOKEN", CANARY));
-    scene.restart();
-    let exported = scene.cli.ok(&["export"]);
+    let url = fixture.receiver.url("push");
+    add(&fixture, "push", &url, &template.replace("TOKEN", CANARY));
+    fixture.restart();
+    let exported = fixture.cli.ok(&["export"]);
     assert!(!exported.contains(CANARY), "{exported}");
     let (editor, form) = (
-        Visit::begin(&scene.up, "editor"),
+        Visit::begin(&fixture.up, "editor"),
         "/alerts/channels/push/edit",
     );
-    let save = |typed: &[(&str, &str)]| editor.send_form(form, &editor.look(form), typed);
+    let save = |fields: &[(&str, &str)]| editor.send_form(form, &editor.look(form), fields);
     assert!(
         save(&[("webhook.template", "[\n{{ titel }}]")])
             .body
             .contains("line 2")
     );
     assert_eq!(save(&[]).status, 303);
-    let file = scene.up.folder().join("all.yaml");
+    let file = fixture.up.folder().join("all.yaml");
     std::fs::write(&file, exported).unwrap();
     assert!(
-        scene
+        fixture
             .cli
             .ok(&["apply", "-f", file.to_str().unwrap()])
             .contains("no changes")
     );
 
-    scene.watch("api", &site.url(), &[]);
+    fixture.watch("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
-    let got = scene
+    let delivery = fixture
         .receiver
         .wait_for("push", "the outage", SOON, |_| true);
-    assert_eq!(got.headers["x-gotify-key"], CANARY);
-    let push = got.body;
+    assert_eq!(delivery.headers["x-gotify-key"], CANARY);
+    let push = delivery.body;
     assert!(push["title"].as_str().unwrap().starts_with("DOWN: "));
     assert_eq!(push["token"], CANARY);
     assert!(
@@ -126,8 +126,8 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
 
     site.behave(Behaviour::well());
     wait::until_a_command_says("a blank body is not sent", SOON, || {
-        scene.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
+        fixture.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
     });
-    scene.up.stop();
-    clean_folder(&scene.up.data(), CANARY);
+    fixture.up.stop();
+    clean_folder(&fixture.up.data(), CANARY);
 }

@@ -12,13 +12,12 @@ use vigilmon_tests::{background, ports, programs, wait};
 
 use crate::scene::{SOON, close};
 
-/// For how long the site is away.
 const AWAY: &[u8] = b"5";
-/// What lies between the log of a site and the check that it answers.
+/// The tolerance between the site's log and the recorded check times.
 const SLACK: Duration = Duration::from_secs(1);
 const MINUTE: u64 = 60;
 
-/// A site that logs what it answers.
+/// A site that logs the time and status of each response.
 struct Site {
     server: Process,
     url: String,
@@ -44,12 +43,12 @@ impl Site {
         }
     }
 
-    /// From the first answer that it was away to the first that it was back.
+    /// The time from the first 503 response to the next 200 response.
     fn outage(&self) -> Option<Duration> {
         let log = self.server.log();
-        let answers = log.lines().filter_map(|line| line.split_once(' '));
+        let responses = log.lines().filter_map(|line| line.split_once(' '));
         let at = |time: &str| Duration::from_secs_f64(time.parse().unwrap());
-        let mut since = answers.skip_while(|(_, status)| *status != "503");
+        let mut since = responses.skip_while(|(_, status)| *status != "503");
         let (began, _) = since.next()?;
         let (ended, _) = since.find(|(_, status)| *status == "200")?;
         Some(at(ended) - at(began))
@@ -100,8 +99,8 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     up.stop();
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let next_but_one = Duration::from_secs((now().as_secs() / MINUTE + 2) * MINUTE);
-    let within = Duration::from_secs(2 * MINUTE + 1);
-    wait::until_true("a whole minute passes", within, || now() >= next_but_one);
+    let timeout = Duration::from_secs(2 * MINUTE + 1);
+    wait::until_true("a whole minute passes", timeout, || now() >= next_but_one);
     up.start_again(&Options::new());
     is("up");
     let after = uptime(&cli);
@@ -116,9 +115,9 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     assert!(after["coverage_percent"].as_f64().unwrap() < 100.0);
 
     let csv = cli.ok(&["uptime", "site", "-o", "csv"]);
-    let (head, row) = csv.split_once("\r\n").unwrap();
+    let (header, row) = csv.split_once("\r\n").unwrap();
     assert!(
-        head.starts_with("name,since,until,uptime_percent,"),
+        header.starts_with("name,since,until,uptime_percent,"),
         "{csv}"
     );
     assert!(

@@ -14,12 +14,12 @@ const SLOW: &str = "monitor.degraded";
 const FAST: &str = "monitor.degraded_cleared";
 const EXPIRING: &str = "monitor.certificate_expiring";
 const DAY: Duration = Duration::from_secs(86_400);
-/// Slow answers are over after a minute without.
+/// The warning clears after a minute without slow responses.
 const OVER_WITHIN: Duration = Duration::from_secs(100);
 
 #[test]
 fn a_slow_site_warns_once_and_clears_once() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
     let url = target.url();
     let slow = [
@@ -35,50 +35,50 @@ fn a_slow_site_warns_once_and_clears_once() {
         "--degraded-latency",
         "700ms",
     ];
-    scene.cli.ok(&slow);
-    scene.wait_for_status("shop", "up");
+    fixture.cli.ok(&slow);
+    fixture.wait_for_status("shop", "up");
     target.behave(Behaviour {
         after: Duration::from_secs(1),
         ..Behaviour::well()
     });
-    let begun = scene.wait_for(SLOW, "shop").body["data"].clone();
-    assert!(begun["incident"].is_null(), "{begun}");
-    let warning = &begun["warning"];
+    let degraded = fixture.wait_for(SLOW, "shop").body["data"].clone();
+    assert!(degraded["incident"].is_null(), "{degraded}");
+    let warning = &degraded["warning"];
     assert_eq!(warning["severity"], "warning");
     assert_eq!(warning["threshold_ms"], 700);
     assert_eq!(warning["reason"]["code"], "latency");
-    let mail = scene.wait_for_mail("SLOW: ", &place(&url));
+    let mail = fixture.wait_for_mail("SLOW: ", &place(&url));
     let text = mail.text.unwrap_or_default();
     assert!(text.contains("exceeding 700ms"), "{text}");
-    assert_eq!(scene.monitor("shop")["status"], "degraded");
+    assert_eq!(fixture.monitor("shop")["status"], "degraded");
 
     target.behave(Behaviour::well());
-    let over = scene
+    let cleared = fixture
         .receiver
         .wait_for(HOOK, FAST, OVER_WITHIN, |delivery| {
             delivery.kind() == FAST && delivery.monitor() == "shop"
         });
-    let over = &over.body["data"]["warning"];
-    assert_eq!(over["id"], warning["id"]);
+    let cleared = &cleared.body["data"]["warning"];
+    assert_eq!(cleared["id"], warning["id"]);
     assert!(
-        over["duration_seconds"]
+        cleared["duration_seconds"]
             .as_f64()
             .is_some_and(|lasted| lasted < 60.0),
-        "{over}"
+        "{cleared}"
     );
-    scene.wait_for_mail("NO LONGER SLOW: ", &place(&url));
-    assert_eq!(scene.told("shop"), [SLOW, FAST], "each once");
+    fixture.wait_for_mail("NO LONGER SLOW: ", &place(&url));
+    assert_eq!(fixture.told("shop"), [SLOW, FAST], "each once");
 }
 
 #[test]
 fn an_expiring_certificate_warns_once_across_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let authority = Authority::new();
-    let trusted = folder.path().join("ca.pem");
-    fs::write(&trusted, authority.pem()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let ca = Authority::new();
+    let trusted = directory.path().join("ca.pem");
+    fs::write(&trusted, ca.pem()).unwrap();
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     let now = rcgen::date_time_ymd(1970, 1, 1) + since_epoch;
-    let [certificate, key] = authority.issue(folder.path(), |params| {
+    let [certificate, key] = ca.issue(directory.path(), |params| {
         params.not_before = now - DAY * 80;
         params.not_after = now + DAY * 10 + Duration::from_secs(3600);
     });
@@ -90,11 +90,11 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
         key.display()
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let url = format!("https://localhost:{port}/");
     let trusting = ["--ip", "4", "--tls-ca", trusted.to_str().unwrap()];
     // The warning is less severe than an outage, so it matches no route.
-    scene.cli.ok(&[
+    fixture.cli.ok(&[
         "route",
         "add",
         "outages",
@@ -103,45 +103,45 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
         "--to",
         "hook,mail",
     ]);
-    scene.watch("shop", &url, &trusting);
-    let explained = scene.cli.json(&["route", "explain", "shop"]);
+    fixture.watch("shop", &url, &trusting);
+    let explained = fixture.cli.json(&["route", "explain", "shop"]);
     assert_eq!(
         explained["warnings"][0]["heard"][1]["by"][0]["route"],
         "outages"
     );
 
-    let told = scene.wait_for(EXPIRING, "shop").body["data"].clone();
-    assert!(told["incident"].is_null(), "{told}");
-    assert_eq!(told["warning"]["threshold_days"], 14.0);
+    let data = fixture.wait_for(EXPIRING, "shop").body["data"].clone();
+    assert!(data["incident"].is_null(), "{data}");
+    assert_eq!(data["warning"]["threshold_days"], 14.0);
     assert_eq!(
-        told["warning"]["reason"]["text"],
+        data["warning"]["reason"]["text"],
         "the certificate expires in 10 days"
     );
-    scene.wait_for_mail("CERTIFICATE EXPIRES IN 10 DAYS: ", "localhost");
-    let shown = scene.monitor("shop");
+    fixture.wait_for_mail("CERTIFICATE EXPIRES IN 10 DAYS: ", "localhost");
+    let shown = fixture.monitor("shop");
     assert_eq!(
         (&shown["status"], &shown["certificate"]["days_left"]),
         (&"up".into(), &10.into())
     );
     assert_eq!(
         shown["certificate"]["expires_at"],
-        told["warning"]["expires_at"]
+        data["warning"]["expires_at"]
     );
 
-    scene.restart();
-    scene.wait_for_status("shop", "up");
-    scene.let_slots_pass(4);
-    assert_eq!(scene.told("shop"), [EXPIRING], "once a threshold");
+    fixture.restart();
+    fixture.wait_for_status("shop", "up");
+    fixture.let_slots_pass(4);
+    assert_eq!(fixture.told("shop"), [EXPIRING], "once a threshold");
 }
 
 #[test]
 fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
-    let (scene, target) = (Scene::start(), Target::start());
-    scene
+    let (fixture, target) = (Scene::start(), Target::start());
+    fixture
         .cli
         .ok(&["channel", "add", "chat", "--webhook", &target.url()]);
-    scene.watch("shop", &target.url(), &["--degraded-latency", "900ms"]);
-    let saved = scene.cli.run(&[
+    fixture.watch("shop", &target.url(), &["--degraded-latency", "900ms"]);
+    let saved = fixture.cli.run(&[
         "route",
         "add",
         "outages",
@@ -150,7 +150,7 @@ fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
         "--to",
         HOOK,
     ]);
-    let doctor = scene.cli.run(&["doctor"]);
+    let doctor = fixture.cli.run(&["doctor"]);
     for gap in [
         "no route sends alerts to chat",
         "no channel receives slow response warnings for shop",
@@ -159,8 +159,11 @@ fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
         assert!(doctor.out.contains(gap), "{}", doctor.out);
     }
     assert_eq!(
-        scene.cli.run(&["route", "add", "all", "--to", "chat"]).err,
+        fixture
+            .cli
+            .run(&["route", "add", "all", "--to", "chat"])
+            .err,
         ""
     );
-    assert!(scene.cli.run(&["doctor"]).out.contains("none unrouted"));
+    assert!(fixture.cli.run(&["doctor"]).out.contains("none unrouted"));
 }

@@ -17,7 +17,7 @@ use crate::scene::{HOOK, SOON, Scene};
 const PAGE: &str = "reference/webhooks.md";
 const OTHER_SECRET: &str = "whsec_YW5vdGhlciBzZWNyZXQgb2YgdGhlIHRlc3RzLCBsb25n";
 
-/// A program of the page that receives.
+/// A running example receiver from the documentation.
 struct Receiving {
     process: Process,
     url: String,
@@ -47,7 +47,7 @@ impl Receiving {
         Self { process, url }
     }
 
-    /// How often it has handled an event, which it prints.
+    /// Counts how often the receiver has logged an event.
     fn handled(&self, event: &str) -> usize {
         let log = self.process.log();
         log.lines().filter(|line| *line == event).count()
@@ -61,60 +61,60 @@ impl Receiving {
 
 #[test]
 fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     let reader = Reader::new();
-    reader.link(&scene.up.data(), "vigilmon-data");
+    reader.link(&fixture.up.data(), "vigilmon-data");
     let port = ports::free();
     let url = format!("http://127.0.0.1:{port}/vigilmon");
     let mut lines = blocks(PAGE, "sh").into_iter();
 
-    let made = lines.next().unwrap();
-    let made = made.replace("https://tickets.example.com/vigilmon", &url);
-    let (add, test) = made.trim().split_once('\n').unwrap();
+    let commands = lines.next().unwrap();
+    let commands = commands.replace("https://tickets.example.com/vigilmon", &url);
+    let (add, test) = commands.trim().split_once('\n').unwrap();
     let printed = reader.types(add);
     let secret = printed
         .split_whitespace()
         .find(|word| word.starts_with("whsec_"));
     let secret = secret.unwrap_or_else(|| panic!("the secret is printed once: {printed}"));
     let both = format!("{OTHER_SECRET} {secret}");
-    let receiving = Receiving::python(&reader, port, &both);
+    let example = Receiving::python(&reader, port, &both);
     reader.types(test);
-    receiving.wait_for("test -");
+    example.wait_for("test -");
     target.behave(Behaviour::status(503));
-    receiving.wait_for("incident.opened site");
+    example.wait_for("incident.opened site");
 
     let prepared = blocks("reference/grpc.md", "sh").remove(0);
-    let prepared = prepared.replace("127.0.0.1:8441", &scene.up.grpc());
+    let prepared = prepared.replace("127.0.0.1:8441", &fixture.up.grpc());
     let replaced = lines
         .next()
         .unwrap()
         .replace("whsec_YOUR_NEW_SECRET", OTHER_SECRET);
-    drop(receiving);
-    let receiving = Receiving::python(&reader, port, OTHER_SECRET);
+    drop(example);
+    let example = Receiving::python(&reader, port, OTHER_SECRET);
     let before = reader.run("sh", &["-euc", test]);
     assert_ne!(
         before.code, 0,
         "what the old secret signed is refused: {before:#?}"
     );
     reader.types(&format!("{prepared}{replaced}"));
-    assert_eq!(receiving.handled("test -"), 2);
+    assert_eq!(example.handled("test -"), 2);
     target.behave(Behaviour::well());
-    receiving.wait_for("incident.resolved site");
+    example.wait_for("incident.resolved site");
 }
 
 #[test]
 fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests() {
-    let (_scene, _target, opened) = an_opened_incident();
+    let (_fixture, _target, opened) = an_opened_incident();
     let reader = Reader::new();
     let both = format!("{OTHER_SECRET} {SECRET}");
-    for receiving in [
+    for example in [
         Receiving::python(&reader, ports::free(), &both),
         Receiving::node(&reader, ports::free(), &both),
     ] {
         let send = |headers: &HeaderMap, body: &[u8]| {
-            background::post(&receiving.url, headers, body)
+            background::post(&example.url, headers, body)
                 .unwrap()
                 .status
         };
@@ -134,7 +134,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
             401,
             "not signed at all"
         );
-        assert_eq!(receiving.handled("incident.opened site"), 0);
+        assert_eq!(example.handled("incident.opened site"), 0);
 
         assert_eq!(send(&genuine, &opened.raw), 204);
         assert_eq!(
@@ -142,7 +142,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
             204,
             "again: its answer was lost"
         );
-        assert_eq!(receiving.handled("incident.opened site"), 1);
+        assert_eq!(example.handled("incident.opened site"), 1);
         let new = signed(&opened, OTHER_SECRET, 0);
         assert_eq!(send(&new, &opened.raw), 204, "by either secret of the two");
     }
@@ -150,7 +150,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
 
 #[test]
 fn a_signature_is_verified_in_a_shell() {
-    let (_scene, _target, opened) = an_opened_incident();
+    let (_fixture, _target, opened) = an_opened_incident();
     let reader = Reader::new();
     reader.write("verify.sh", &blocks(PAGE, "bash").concat());
     let header = |name: &str| opened.headers[name].to_str().unwrap();
@@ -171,20 +171,20 @@ fn a_signature_is_verified_in_a_shell() {
 
 #[test]
 fn payloads_have_the_documented_shape() {
-    let (scene, target, opened) = an_opened_incident();
-    scene
+    let (fixture, target, opened) = an_opened_incident();
+    fixture
         .cli
         .ok(&["incident", "ack", opened.incident(), "--note", "on it"]);
-    let updated = scene.wait_for("incident.updated", "site");
-    scene.cli.ok(&["channel", "test", HOOK]);
+    let updated = fixture.wait_for("incident.updated", "site");
+    fixture.cli.ok(&["channel", "test", HOOK]);
     let is_test = |delivery: &Delivery| delivery.kind() == "test";
-    let test = scene.receiver.wait_for(HOOK, "a test", SOON, is_test);
+    let test = fixture.receiver.wait_for(HOOK, "a test", SOON, is_test);
     target.behave(Behaviour::well());
-    let resolved = scene.wait_for("incident.resolved", "site");
+    let resolved = fixture.wait_for("incident.resolved", "site");
     let add = ["heartbeat", "add", "nightly_cleanup", "--every", "1s"];
-    let url = scene.cli.ok(&add).trim().to_owned();
+    let url = fixture.cli.ok(&add).trim().to_owned();
     assert_eq!(background::get(&url).unwrap().status, 200);
-    let missed = scene.wait_for("incident.opened", "nightly_cleanup");
+    let missed = fixture.wait_for("incident.opened", "nightly_cleanup");
 
     let slow = Target::start();
     slow.behave(Behaviour {
@@ -193,33 +193,33 @@ fn payloads_have_the_documented_shape() {
     });
     let labelled = ["--label", "team=web", "--degraded-latency", "20ms"];
     let add = ["monitor", "add", "slow", "--every", "1s", "--http"];
-    scene
+    fixture
         .cli
         .ok(&[&add[..], &[&slow.url()], &labelled].concat());
-    let degraded = scene.wait_for("monitor.degraded", "slow");
+    let degraded = fixture.wait_for("monitor.degraded", "slow");
 
     let sent = [opened, updated, resolved, missed, test, degraded];
-    let shown: Vec<Value> = blocks(PAGE, "json")
+    let documented: Vec<Value> = blocks(PAGE, "json")
         .iter()
         .map(|block| serde_json::from_str(block).unwrap())
         .collect();
-    assert_eq!(shown.len(), sent.len());
-    for (shown, sent) in shown.iter().zip(&sent) {
-        let mut shapes = [shown, &sent.body].map(|body| {
+    assert_eq!(documented.len(), sent.len());
+    for (documented, sent) in documented.iter().zip(&sent) {
+        let mut shapes = [documented, &sent.body].map(|body| {
             let mut shape = BTreeMap::new();
             describe(body, String::new(), &mut shape);
             shape
         });
-        // How it ended and how the regions stood differ from case to case, and may be empty.
+        // The region lists vary between runs and may be empty, so compare only the counts.
         for shape in &mut shapes {
             shape.retain(|path, _| !path.starts_with(".data.regions.") || path.ends_with("ed"));
         }
         assert_eq!(shapes[0], shapes[1], "{}", sent.kind());
-        assert_eq!(shown["type"], sent.kind());
+        assert_eq!(documented["type"], sent.kind());
     }
 }
 
-/// What is at each path of a document.
+/// Records the JSON type at each path of a document.
 fn describe(value: &Value, path: String, shape: &mut BTreeMap<String, &'static str>) {
     let kind = match value {
         Value::Null => "null",
@@ -237,24 +237,24 @@ fn describe(value: &Value, path: String, shape: &mut BTreeMap<String, &'static s
     shape.insert(path, kind);
 }
 
-/// A scene in which a site with a label is down, and the message about it.
+/// Opens an incident for a labeled monitor, and returns its notification.
 fn an_opened_incident() -> (Scene, Target, Delivery) {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &["--label", "team=web"]);
+    fixture.watch("site", &target.url(), &["--label", "team=web"]);
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
-    (scene, target, opened)
+    let opened = fixture.wait_for("incident.opened", "site");
+    (fixture, target, opened)
 }
 
-/// The headers of a message, as if signed with a secret some seconds ago.
+/// Builds the headers of a notification that was signed with `secret`, `age` seconds ago.
 fn signed(message: &Delivery, secret: &str, age: i64) -> HeaderMap {
     let now = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap();
     let at = i64::try_from(now.as_secs()).unwrap() - age;
     let signer = standardwebhooks::Webhook::new(secret).unwrap();
-    // As another message: the id is signed too.
+    // Use a new ID, so that the request is not a duplicate. The signature covers the ID.
     let id = format!("{}-{at}-{}", message.id, secret.len());
     let signature = signer.sign(&id, at, &message.raw).unwrap();
     [

@@ -13,7 +13,7 @@ const PAGE: &str = "reference/grpc.md";
 const PROTOC: &str = "grpc_tools.protoc";
 const WELL: &str = r#"{"status": "ok"}"#;
 
-/// A reader who has built the client of the page.
+/// Returns a `Reader` in whose directory the documented client is built.
 fn reader_with_client() -> Reader {
     let reader = Reader::new();
     let commands = blocks(PAGE, "sh");
@@ -57,7 +57,7 @@ fn the_generated_python_client_works_as_documented() {
     step("recovered");
 }
 
-/// What uses the client, step by step.
+/// The path of the script that drives the client.
 fn driver() -> String {
     let driver = programs::tests().join("apps/integrators/grpc_client.py");
     driver.to_str().unwrap().to_owned()
@@ -65,17 +65,17 @@ fn driver() -> String {
 
 #[test]
 fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     let reader = reader_with_client();
-    let context = scene.up.data().join("context.toml");
+    let context = fixture.up.data().join("context.toml");
     let watch = |cursor: &str, log: &str| {
         let plan = reader.plan("python").args([&driver(), "events"]);
         let plan = plan.args([&context]).args([cursor]);
         plan.start(&reader.folder().join(log))
     };
-    // What it printed of the site: the type, and the cursor.
+    // The type and cursor of each printed event of `site`.
     let printed = |process: &Process| -> Vec<(String, String)> {
         let log = process.log();
         let words = log.lines().map(|line| line.split(' ').collect::<Vec<_>>());
@@ -90,18 +90,18 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     wait::until_true("it hears of the beginning", SOON, || {
         printed(&first).len() == 1
     });
-    scene.restart();
+    fixture.restart();
     target.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "site");
+    fixture.wait_for("incident.resolved", "site");
     wait::until_true("it hears of the end", SOON, || printed(&first).len() == 2);
     first.must_run();
-    let heard = printed(&first);
-    let kinds = [&heard[0].0, &heard[1].0];
+    let events = printed(&first);
+    let kinds = [&events[0].0, &events[1].0];
     assert_eq!(kinds, ["incident.opened", "incident.resolved"]);
 
-    let second = watch(&heard[0].1, "second");
+    let second = watch(&events[0].1, "second");
     wait::until_true("another goes on from there", SOON, || {
-        printed(&second) == heard[1..]
+        printed(&second) == events[1..]
     });
 }
 
@@ -127,7 +127,7 @@ fn a_client_discovers_the_api_by_reflection() {
     let target = Target::start();
     let reader = Reader::new();
     reader.link(&up.data(), "vigilmon-data");
-    // Where this coordinator and this target are; all else is as written.
+    // Replaces only the addresses of the coordinator and the target.
     let here = |lines: &str| {
         let lines = lines.replace("127.0.0.1:8441", &up.grpc());
         lines.replace("https://shop.example.com/health", &target.url())
@@ -150,11 +150,11 @@ fn a_client_discovers_the_api_by_reflection() {
         assert!(printed.contains(name), "{name}: {printed}");
     }
     let prepared = &page[0];
-    let wrong = r#"call -d '{"monitor": {"name": "-"}}' $coordinator vigilmon.v1.MonitorService/CreateMonitor"#;
-    let refused = reader.run("sh", &["-euc", &format!("{prepared}{wrong}")]);
-    assert_eq!(refused.code, 64 + 3, "{refused:#?}");
-    assert!(refused.err.contains("fieldViolations"), "{refused:#?}");
-    let stranger = format!("{prepared}token=vtk_nobody\ncall $coordinator list");
-    let refused = reader.run("sh", &["-euc", &stranger]);
-    assert_eq!(refused.code, 64 + 16, "UNAUTHENTICATED: {refused:#?}");
+    let invalid_call = r#"call -d '{"monitor": {"name": "-"}}' $coordinator vigilmon.v1.MonitorService/CreateMonitor"#;
+    let rejected = reader.run("sh", &["-euc", &format!("{prepared}{invalid_call}")]);
+    assert_eq!(rejected.code, 64 + 3, "{rejected:#?}");
+    assert!(rejected.err.contains("fieldViolations"), "{rejected:#?}");
+    let unauthenticated = format!("{prepared}token=vtk_nobody\ncall $coordinator list");
+    let rejected = reader.run("sh", &["-euc", &unauthenticated]);
+    assert_eq!(rejected.code, 64 + 16, "UNAUTHENTICATED: {rejected:#?}");
 }

@@ -16,41 +16,41 @@ fn printed(watch: &Process) -> Vec<Value> {
         .collect()
 }
 
-/// What they say about a monitor, in their order.
+/// The types of a monitor's events, in order.
 fn of(events: &[Value], monitor: &str) -> Vec<String> {
-    let about = |event: &&Value| event["data"]["monitor"]["name"] == monitor;
+    let is_for_monitor = |event: &&Value| event["data"]["monitor"]["name"] == monitor;
     let kind = |event: &Value| event["type"].as_str().unwrap().to_owned();
-    events.iter().filter(about).map(kind).collect()
+    events.iter().filter(is_for_monitor).map(kind).collect()
 }
 
 #[test]
 fn a_watcher_receives_every_transition_once_across_a_crash() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    let out = scene.up.folder().join("watch");
-    let mut watch = scene
+    fixture.watch("site", &target.url(), &[]);
+    let out = fixture.up.folder().join("watch");
+    let mut watch = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", "oldest"], &out);
 
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let told = |count: usize, watch: &Process| of(&printed(watch), "site").len() == count;
     wait::until_true("the watcher is told of it", SOON, || told(1, &watch));
-    scene.restart();
-    scene.cli.ok(&["incident", "ack", opened.incident()]);
+    fixture.restart();
+    fixture.cli.ok(&["incident", "ack", opened.incident()]);
     wait::until_true("it goes on by itself", SOON, || told(2, &watch));
-    scene.up.process().kill();
+    fixture.up.process().kill();
     target.behave(Behaviour::status(200));
-    scene.restart();
-    scene.wait_for("incident.resolved", "site");
+    fixture.restart();
+    fixture.wait_for("incident.resolved", "site");
     wait::until_true("it hears the end", SOON, || told(3, &watch));
     watch.must_run();
 
     let all = printed(&watch);
     let expected = ["incident.opened", "incident.updated", "incident.resolved"];
     assert_eq!(of(&all, "site"), expected);
-    let told = scene.receiver.messages(crate::scene::HOOK);
+    let told = fixture.receiver.messages(crate::scene::HOOK);
     for event in all
         .iter()
         .filter(|e| e["data"]["monitor"]["name"] == "site")
@@ -69,8 +69,8 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
 
     let cursor = all.iter().find(|e| of(&[(*e).clone()], "site").len() == 1);
     let cursor = cursor.unwrap()["cursor"].as_str().unwrap();
-    let again = scene.up.folder().join("again");
-    let again = scene
+    let again = fixture.up.folder().join("again");
+    let again = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", cursor], &again);
     wait::until_true("the rest is told again", SOON, || {
@@ -80,36 +80,36 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
 
 #[test]
 fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
-    let scene = Scene::start();
-    for wrong in ["00000000-1-1", "yesterday"] {
-        let refused = scene.cli.run(&["watch", "--since-cursor", wrong]);
-        assert_eq!(refused.code, 1, "{refused:#?}");
+    let fixture = Scene::start();
+    for cursor in ["00000000-1-1", "yesterday"] {
+        let rejected = fixture.cli.run(&["watch", "--since-cursor", cursor]);
+        assert_eq!(rejected.code, 1, "{rejected:#?}");
         assert!(
-            refused
+            rejected
                 .err
                 .contains("cursor is not valid for this coordinator"),
-            "{refused:#?}"
+            "{rejected:#?}"
         );
         assert!(
-            refused.err.contains("\nhint: resume from cursor "),
-            "{refused:#?}"
+            rejected.err.contains("\nhint: resume from cursor "),
+            "{rejected:#?}"
         );
     }
-    let out = scene.up.folder().join("watch");
-    let viewer = scene
+    let out = fixture.up.folder().join("watch");
+    let viewer = fixture
         .cli
         .json(&["token", "add", "--role", "viewer", "--label", "wall"]);
     let secret = viewer["token"].as_str().unwrap();
-    let mut watch = scene.cli.start(&["watch", "--token", secret], &out);
+    let mut watch = fixture.cli.start(&["watch", "--token", secret], &out);
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     wait::until_true("a line for people", SOON, || {
         watch
             .log()
             .contains("incident.opened    site: 503 Service Unavailable")
     });
-    scene.cli.ok(&["token", "revoke", "wall"]);
+    fixture.cli.ok(&["token", "revoke", "wall"]);
     let ended = watch.wait(SOON);
     assert_eq!(ended.code(), Some(5), "{}", watch.log());
 }

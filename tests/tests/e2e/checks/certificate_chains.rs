@@ -92,7 +92,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
         "portal",
         &format!("return 302 https://sso.localhost:{sso}/;"),
     );
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let root = pki.path("root.pem");
     for (monitor, port, name) in [
         (
@@ -102,21 +102,21 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
         ),
         ("portal", portal, format!("sso.localhost:{sso}")),
     ] {
-        scene.watch(
+        fixture.watch(
             monitor,
             &url(port),
             &["--ip", "4", "--tls-ca", &root, "--cert-warn", "20d"],
         );
-        let warning = scene.wait_for(EXPIRING, monitor).body["data"]["warning"].clone();
+        let warning = fixture.wait_for(EXPIRING, monitor).body["data"]["warning"].clone();
         assert_eq!(warning["certificate"], name);
         assert_eq!(
             warning["reason"]["text"],
             format!("the certificate of {name} expires in 3 days")
         );
-        scene.wait_for_mail("CERTIFICATE EXPIRES IN 3 DAYS: ", &name);
-        assert_eq!(scene.monitor(monitor)["certificate"]["name"], name);
+        fixture.wait_for_mail("CERTIFICATE EXPIRES IN 3 DAYS: ", &name);
+        assert_eq!(fixture.monitor(monitor)["certificate"]["name"], name);
         for command in ["show", "check"] {
-            let printed = scene.cli.run(&["monitor", command, monitor]).out;
+            let printed = fixture.cli.run(&["monitor", command, monitor]).out;
             assert!(
                 printed.contains(&format!("3 days left ({name})")),
                 "{printed}"
@@ -129,7 +129,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
 fn p521_works_for_certificates_and_for_key_exchange() {
     let pki = Pki::new();
     pki.issue("large", "P-521", "root", 200, SERVER);
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let root = pki.path("root.pem");
     for version in ["TLSv1.2", "TLSv1.3"] {
         for curves in ["auto", "secp521r1"] {
@@ -137,7 +137,7 @@ fn p521_works_for_certificates_and_for_key_exchange() {
                 "large",
                 &format!("ssl_protocols {version}; ssl_ecdh_curve {curves};"),
             );
-            scene
+            fixture
                 .cli
                 .ok(&["monitor", "check", &url(port), "--tls-ca", &root]);
         }
@@ -150,13 +150,13 @@ fn a_directly_trusted_certificate_may_have_only_a_common_name() {
     let pki = Pki::new();
     pki.key("device", "P-256");
     pki.openssl("req -new -key device.key -subj /CN=localhost -out request");
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let own = pki.path("device.pem");
     for command in ["req -x509 -subj /CN=localhost", "x509 -req -in request"] {
         pki.openssl(&format!("{command} -key device.key -out device.pem"));
         for version in ["TLSv1.2", "TLSv1.3"] {
             let (_nginx, port) = pki.serve("device", &format!("ssl_protocols {version};"));
-            scene
+            fixture
                 .cli
                 .ok(&["monitor", "check", &url(port), "--tls-ca", &own]);
         }
@@ -170,7 +170,7 @@ fn an_expired_client_certificate_is_reported_only_if_the_server_rejects_it() {
     pki.issue("probe", "P-256", "root", -1, "extendedKeyUsage=clientAuth");
     let [root, certificate, key] =
         ["root.pem", "probe.pem", "probe.key"].map(|file| pki.path(file));
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     for (directives, is_reported) in [
         (
             format!("ssl_verify_client on; ssl_client_certificate {root};"),
@@ -179,7 +179,7 @@ fn an_expired_client_certificate_is_reported_only_if_the_server_rejects_it() {
         ("return 403;".to_owned(), false),
     ] {
         let (_nginx, port) = pki.serve("server", &directives);
-        let checked = scene.cli.run(&[
+        let checked = fixture.cli.run(&[
             "monitor",
             "check",
             &url(port),

@@ -29,7 +29,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         file("ca.pem")
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let url = format!("https://localhost:{port}/");
     let (ca, certificate, key) = (
         file("ca.pem"),
@@ -37,21 +37,21 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         file("check/key.pem"),
     );
 
-    let wrong = ["monitor", "add", "ledger", "--http", &url, "--tls-ca", &ca];
+    let add = ["monitor", "add", "ledger", "--http", &url, "--tls-ca", &ca];
     let pair = [
         "--client-cert",
         &certificate,
         "--client-key",
         &file("other/key.pem"),
     ];
-    let refused = scene.cli.run(&[&wrong[..], &pair].concat());
-    assert_eq!(refused.code, 1, "{refused:#?}");
+    let rejected = fixture.cli.run(&[&add[..], &pair].concat());
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(
-        refused
+        rejected
             .err
             .contains("--client-key: the key does not match the certificate"),
         "{}",
-        refused.err
+        rejected.err
     );
 
     let own = [
@@ -64,32 +64,32 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         "--ip",
         "4",
     ];
-    scene.watch("ledger", &url, &own);
-    let shown = scene.monitor("ledger");
+    fixture.watch("ledger", &url, &own);
+    let shown = fixture.monitor("ledger");
     assert_eq!(
         (&shown["http"]["client_cert"], &shown["http"]["tls_ca"]),
         (&true.into(), &true.into())
     );
 
-    // What is exported holds no key, and is applied as it is.
-    let exported = scene.cli.ok(&["export"]);
+    // The export contains no private key and applies without changes.
+    let exported = fixture.cli.ok(&["export"]);
     assert!(
         exported.contains("client_key: keep") && !exported.contains("PRIVATE"),
         "{exported}"
     );
     fs::write(folder.path().join("exported.yaml"), &exported).unwrap();
-    let same = scene.cli.ok(&["apply", "-f", &file("exported.yaml")]);
+    let same = fixture.cli.ok(&["apply", "-f", &file("exported.yaml")]);
     assert!(same.contains("no changes"), "{same}");
 
-    let wanted = format!(
+    let config = format!(
         "monitors:\n  - name: vault\n    every: 1s\n    tls:\n      address: localhost:{port}\n      ip: 4\n      \
          tls_ca: ca.pem\n      client_cert: check/cert.pem\n      client_key: check/key.pem\n"
     );
-    fs::write(folder.path().join("wanted.yaml"), wanted).unwrap();
-    scene.cli.ok(&["apply", "-f", &file("wanted.yaml")]);
-    scene.wait_for_status("vault", "up");
+    fs::write(folder.path().join("wanted.yaml"), config).unwrap();
+    fixture.cli.ok(&["apply", "-f", &file("wanted.yaml")]);
+    fixture.wait_for_status("vault", "up");
 
-    let check = scene.cli.run(&[
+    let check = fixture.cli.run(&[
         "monitor", "check", "--http", &url, "--tls-ca", &ca, "--ip", "4",
     ]);
     assert_eq!(check.code, 1, "{check:#?}");
@@ -100,7 +100,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
     );
 }
 
-/// Before OpenSSL 3.2 these commands make a certificate of X.509 version 1.
+/// Before OpenSSL 3.2, these commands create an X.509 version 1 certificate.
 #[test]
 fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
     let folder = tempfile::tempdir().unwrap();
@@ -109,12 +109,12 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
         "req -newkey rsa:2048 -nodes -subj /CN=check -keyout check.key -out check.csr",
         "x509 -req -in check.csr -CA ca.pem -CAkey ca.key -set_serial 1 -out check.pem",
     ] {
-        let made = Command::new(vigilmon_tests::programs::system("openssl"))
+        let output = Command::new(vigilmon_tests::programs::system("openssl"))
             .args(line.split(' '))
             .current_dir(folder.path())
             .output()
             .unwrap();
-        assert!(made.status.success(), "{made:?}");
+        assert!(output.status.success(), "{output:?}");
     }
     Authority::new().issue(folder.path(), |_| {});
     let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
@@ -127,18 +127,18 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
         file("ca.pem")
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let url = format!("https://127.0.0.1:{port}/");
     let [certificate, key, other] = ["check.pem", "check.key", "ca.key"].map(file);
-    let own = ["--insecure", "--client-cert", &certificate, "--client-key"];
+    let tls_flags = ["--insecure", "--client-cert", &certificate, "--client-key"];
 
     let add = ["monitor", "add", "ledger", "--http", &url];
-    let refused = scene
+    let rejected = fixture
         .cli
-        .run(&[&add[..], &own[..], &[other.as_str()]].concat());
+        .run(&[&add[..], &tls_flags[..], &[other.as_str()]].concat());
     assert!(
-        refused.err.contains("does not match the certificate"),
-        "{refused:#?}"
+        rejected.err.contains("does not match the certificate"),
+        "{rejected:#?}"
     );
-    scene.watch("ledger", &url, &[&own[..], &[key.as_str()]].concat());
+    fixture.watch("ledger", &url, &[&tls_flags[..], &[key.as_str()]].concat());
 }

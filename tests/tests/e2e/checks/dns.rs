@@ -12,7 +12,7 @@ use vigilmon_tests::wait;
 use crate::scene::SOON;
 
 const REGION: &str = "us-east";
-/// Longer than a datagram, so that it takes a connection.
+/// Enough TXT records to exceed a UDP datagram, which forces a retry over TCP.
 const LONG: usize = 12;
 const RECORDS: [&str; 9] = [
     "host-record=shop.example.com,192.0.2.1,2001:db8::1",
@@ -30,7 +30,7 @@ fn up() -> Up {
     Up::start(&Options::new().args(&["--regions", REGION]))
 }
 
-/// What one check on demand sees: `up`, or the reason's code.
+/// Runs an on-demand check. Returns `up` or the reason code.
 #[track_caller]
 fn check(cli: &Cli, flags: &[&str]) -> String {
     let check = [&["monitor", "check", "-o", "json"], flags].concat();
@@ -50,7 +50,7 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
         .collect();
     let long: Vec<&str> = long.iter().map(String::as_str).collect();
     let server = Dnsmasq::start(&[&RECORDS[..], &long].concat());
-    let at = server.address().to_string();
+    let address = server.address().to_string();
     let up = up();
     let cli = up.cli();
     let last = format!("{}{}", LONG - 1, "x".repeat(200));
@@ -168,14 +168,14 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
             "dns_answer",
         ),
     ] {
-        let flags = [&["--dns"], question, &["--server", &at]].concat();
+        let flags = [&["--dns"], question, &["--server", &address]].concat();
         assert_eq!(check(&cli, &flags), expected, "{question:?}");
     }
     let silent = [
         "--dns",
         "shop.example.com",
         "--server",
-        &at,
+        &address,
         "--timeout",
         "500ms",
     ];
@@ -186,7 +186,7 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
         "timeout"
     );
     server.speak_again();
-    let again = ["--dns", "shop.example.com", "--server", &at];
+    let again = ["--dns", "shop.example.com", "--server", &address];
     assert_eq!(check(&cli, &again), "up");
 }
 
@@ -232,9 +232,9 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     wait_for("mail", "down");
     wait_for("gone", "down");
     // A check during the server's restart is down for another reason.
-    let why = "example.com has no MX record 10 mail.example.com (got 10 other.example.com)";
-    wait::until_a_command_says(why, SOON, || {
-        cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == why
+    let reason = "example.com has no MX record 10 mail.example.com (got 10 other.example.com)";
+    wait::until_a_command_says(reason, SOON, || {
+        cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == reason
     });
     server.start_again(&RECORDS);
     wait_for("mail", "up");
@@ -258,9 +258,9 @@ fn invalid_dns_settings_are_reported_together_with_field_and_fix() {
         "--packets",
         "3",
     ];
-    let refused = up.cli().run(&bad);
-    assert_ne!(refused.code, 0);
+    let rejected = up.cli().run(&bad);
+    assert_ne!(rejected.code, 0);
     for part in ["--dns", "--record", "--server", "--rcode", "--packets"] {
-        assert!(refused.err.contains(part), "{part}: {refused:#?}");
+        assert!(rejected.err.contains(part), "{part}: {rejected:#?}");
     }
 }

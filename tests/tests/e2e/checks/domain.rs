@@ -22,11 +22,11 @@ fn registered<'a>(expires: &'a str, status: &'a str) -> Record<'a> {
 
 /// Looks up a domain in every region. On a busy machine, the monitor's own timeout of one second
 /// could fail a lookup for ten minutes.
-fn fill_caches(scene: &Scene, flags: &[&str]) {
+fn fill_caches(fixture: &Scene, flags: &[&str]) {
     let command = [&["monitor", "check", "-o", "json"], flags].concat();
     wait::until_a_command_says("the domain is up in every region", SOON, || {
         let rows: Vec<Value> =
-            serde_json::from_str(&scene.cli.run(&command).out).unwrap_or_default();
+            serde_json::from_str(&fixture.cli.run(&command).out).unwrap_or_default();
         rows.iter().filter(|row| row["outcome"] == "up").count() == REGIONS.len()
     });
 }
@@ -62,9 +62,9 @@ fn domains_are_evaluated_cached_and_warned_about_once() {
     let flags = |name, timeout| ["--domain", name, "--rdap-url", &url, "--timeout", timeout];
     let of = |name| flags(name, "10s");
     let with_minimum = |minimum| [&of("soon.example")[..], &["--min-validity", minimum]].concat();
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[
             Case::up(&of("Bücher.example")).containing("2199-01-01T00:00:00.000Z"),
             Case::down(&of("expired.example"), "domain_expired").containing("on 2020-03-01"),
@@ -79,30 +79,30 @@ fn domains_are_evaluated_cached_and_warned_about_once() {
         ],
     );
 
-    fill_caches(&scene, &of("soon.example"));
+    fill_caches(&fixture, &of("soon.example"));
     add_monitor(
-        &scene,
+        &fixture,
         "soon",
         &["--domain", "soon.example", "--rdap-url", &url],
     );
-    let warning = scene.wait_for(EXPIRING, "soon").body["data"]["warning"].clone();
+    let warning = fixture.wait_for(EXPIRING, "soon").body["data"]["warning"].clone();
     assert_eq!(warning["threshold_days"], 14.0);
     assert_eq!(warning["expires_at"], soon.as_str());
     assert_eq!(warning["reason"]["code"], "domain_expiring");
-    scene.wait_for_mail("DOMAIN EXPIRES IN 10 DAYS: ", "soon.example");
-    let shown = scene.monitor("soon");
+    fixture.wait_for_mail("DOMAIN EXPIRES IN 10 DAYS: ", "soon.example");
+    let shown = fixture.monitor("soon");
     assert_eq!(shown["domain_expiry"]["expires_at"], soon.as_str());
     assert!(shown["certificate"].is_null(), "{shown}");
-    let text = scene.cli.ok(&["monitor", "show", "soon"]);
+    let text = fixture.cli.ok(&["monitor", "show", "soon"]);
     assert!(text.contains("10 days left"), "{text}");
     let lookups = server.lookups("soon.example");
-    scene.let_slots_pass(2);
-    assert_eq!(check(&scene.cli, &of("soon.example"))["outcome"], "up");
+    fixture.let_slots_pass(2);
+    assert_eq!(check(&fixture.cli, &of("soon.example"))["outcome"], "up");
     assert_eq!(server.lookups("soon.example"), lookups);
 
-    scene.restart();
-    fill_caches(&scene, &of("soon.example"));
-    scene.wait_for_status("soon", "up");
-    scene.let_slots_pass(2);
-    assert_eq!(scene.told("soon"), [EXPIRING]);
+    fixture.restart();
+    fill_caches(&fixture, &of("soon.example"));
+    fixture.wait_for_status("soon", "up");
+    fixture.let_slots_pass(2);
+    assert_eq!(fixture.told("soon"), [EXPIRING]);
 }

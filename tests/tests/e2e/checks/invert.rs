@@ -14,14 +14,14 @@ use crate::visit::Visit;
 
 #[test]
 fn an_open_port_causes_an_incident_that_shows_the_inversion() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
-    add_monitor(&scene, "closed", &["--tcp", &address, "--invert"]);
+    add_monitor(&fixture, "closed", &["--tcp", &address, "--invert"]);
     let site = Target::start();
     let url = site.url();
     let plain = url.split('/').nth(2).unwrap();
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[
             Case::up(&["--tcp", &address, "--invert"]),
             Case::up(&["--http", &url, "--expect-status", "404", "--invert"]),
@@ -32,21 +32,21 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
 
     let listener = TcpListener::bind(&address).unwrap();
     std::thread::spawn(move || listener.incoming().for_each(drop));
-    let opened = scene.wait_for("incident.opened", "closed");
+    let opened = fixture.wait_for("incident.opened", "closed");
     let data = &opened.body["data"];
     assert_eq!(data["reason"]["code"], "unexpectedly_up");
     assert_eq!(data["monitor"]["target"], address);
     assert_eq!(data["monitor"]["invert"], true);
-    scene.wait_for_mail("", &format!("{address} (closed, inverted)"));
+    fixture.wait_for_mail("", &format!("{address} (closed, inverted)"));
 
     let shown = format!("{address} (inverted)");
     for command in [&["monitor", "show", "closed"][..], &["monitor", "list"]] {
-        let text = scene.cli.ok(command);
+        let text = fixture.cli.ok(command);
         assert!(text.contains("(inverted)"), "{text}");
     }
-    let viewer = Visit::begin(&scene.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     let page = viewer.look("/monitors/closed").body;
-    for text in [page, scene.cli.ok(&["monitor", "show", "closed"])] {
+    for text in [page, fixture.cli.ok(&["monitor", "show", "closed"])] {
         assert!(text.contains("Down if"), "{text}");
     }
     let incident = format!("/incidents/{}", opened.incident());
@@ -54,40 +54,40 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
         assert!(viewer.look(path).body.contains(&shown), "{path}");
     }
 
-    scene
+    fixture
         .cli
         .ok(&["monitor", "edit", "closed", "--invert=false"]);
-    scene.wait_for("incident.resolved", "closed");
+    fixture.wait_for("incident.resolved", "closed");
 }
 
 #[test]
 fn the_inversion_survives_updates_that_do_not_specify_it() {
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
-    add_monitor(&scene, "closed", &["--tcp", &address, "--invert"]);
-    scene.restart();
-    let is_inverted = || scene.monitor("closed")["invert"] == true;
+    add_monitor(&fixture, "closed", &["--tcp", &address, "--invert"]);
+    fixture.restart();
+    let is_inverted = || fixture.monitor("closed")["invert"] == true;
     let apply = |file: &str| {
-        fs::write(scene.up.folder().join("all.yaml"), file).unwrap();
-        scene.cli.ok(&["apply", "-f", "all.yaml"])
+        fs::write(fixture.up.folder().join("all.yaml"), file).unwrap();
+        fixture.cli.ok(&["apply", "-f", "all.yaml"])
     };
-    let exported = scene.cli.ok(&["export"]);
+    let exported = fixture.cli.ok(&["export"]);
     assert!(exported.contains("  invert: true\n"), "{exported}");
     assert_eq!(apply(&exported), "no changes\n");
 
     // This is what a client without the field sends.
-    let api = Rest::admin(&scene.up);
+    let api = Rest::admin(&fixture.up);
     let spec = json!({ "check": { "tcp": { "address": address } } });
     let mut body = json!({ "configuration": { "monitors": [{ "name": "closed", "spec": spec }] } });
     let plan = api.post("/config/plan", &body).data(200);
     body["etag"] = plan["etag"].clone();
     api.post("/config/apply", &body).data(200);
-    scene
+    fixture
         .cli
         .ok(&["monitor", "edit", "closed", "--every", "2s"]);
     assert!(is_inverted());
 
-    let editor = Visit::begin(&scene.up, "editor");
+    let editor = Visit::begin(&fixture.up, "editor");
     let form = "/monitors/closed/edit";
     for (typed, expected) in [
         (("every", "3s"), true),

@@ -21,10 +21,11 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
         ("litestar", Application::litestar(&databases)),
         ("flask", Application::flask(&databases)),
     ];
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     for (name, application) in &applications {
         let url = application.url("/health/report");
-        let watch = |what: &str, more: &[&str]| scene.watch(&format!("{name} {what}"), &url, more);
+        let watch =
+            |what: &str, more: &[&str]| fixture.watch(&format!("{name} {what}"), &url, more);
         watch("status", &["--expect-status", "200"]);
         watch("keyword", &["--contains", BARE]);
         watch(
@@ -35,27 +36,31 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
 
     databases.redis.stop();
     for (name, _) in &applications {
-        let keyword = scene.wait_for("incident.opened", &format!("{name} keyword"));
-        let said = &keyword.body["data"]["reason"];
-        assert_eq!(said["code"], "http_body");
-        assert_eq!(said["text"], r#"body does not contain `"status":"ok"`"#);
-        assert_eq!(said["status_code"], 200);
-        let json = scene.wait_for("incident.opened", &format!("{name} json"));
-        let said = &json.body["data"]["reason"];
-        assert_eq!(said["code"], "http_json");
-        let text = said["text"].as_str().unwrap();
+        let keyword = fixture.wait_for("incident.opened", &format!("{name} keyword"));
+        let reason = &keyword.body["data"]["reason"];
+        assert_eq!(reason["code"], "http_body");
+        assert_eq!(reason["text"], r#"body does not contain `"status":"ok"`"#);
+        assert_eq!(reason["status_code"], 200);
+        let json = fixture.wait_for("incident.opened", &format!("{name} json"));
+        let reason = &json.body["data"]["reason"];
+        assert_eq!(reason["code"], "http_json");
+        let text = reason["text"].as_str().unwrap();
         assert!(text.contains(JSON) && text.contains("degraded"), "{text}");
     }
-    scene.let_slots_pass(2);
+    fixture.let_slots_pass(2);
     for (name, _) in &applications {
         let status = format!("{name} status");
-        assert_eq!(scene.told(&status), [""; 0], "it answered 200 all the time");
+        assert_eq!(
+            fixture.told(&status),
+            [""; 0],
+            "it answered 200 all the time"
+        );
     }
 
     databases.redis.start_again();
     for (name, _) in &applications {
         for what in ["keyword", "json"] {
-            scene.wait_for("incident.resolved", &format!("{name} {what}"));
+            fixture.wait_for("incident.resolved", &format!("{name} {what}"));
         }
     }
 }
@@ -63,7 +68,7 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
 #[test]
 fn a_whitespace_mismatch_is_explained_and_a_json_assertion_is_suggested() {
     let databases = Databases::start();
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let litestar = Application::litestar(&databases);
     let flask = Application::flask(&databases);
     let debug = Application::flask_in_debug(&databases);
@@ -73,26 +78,26 @@ fn a_whitespace_mismatch_is_explained_and_a_json_assertion_is_suggested() {
         (&debug, BARE, SPACED),
     ] {
         let url = application.url("/health");
-        it_is_explained(&scene, &url, miss);
+        it_is_explained(&fixture, &url, miss);
         for flags in [["--contains", hit], ["--json", JSON]] {
             let args = [["monitor", "check"].as_slice(), &[&url], &flags].concat();
-            let done = scene.cli.run(&args);
+            let done = fixture.cli.run(&args);
             assert_eq!(done.code, 0, "{done:#?}");
         }
     }
-    assert_eq!(scene.messages(), 0, "what is asked by hand alerts nobody");
+    assert_eq!(fixture.messages(), 0, "what is asked by hand alerts nobody");
 }
 
 #[track_caller]
-fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
+fn it_is_explained(fixture: &Scene, url: &str, keyword: &str) {
     let reason = format!("body does not contain `{keyword}` (only the whitespace differs)");
     let args = ["monitor", "check", url, "--contains", keyword];
-    let table = scene.cli.run(&args);
+    let table = fixture.cli.run(&args);
     assert_eq!(table.code, 1, "{table:#?}");
     let hint = format!("use --json '{JSON}' instead");
     assert_eq!(table.err.matches(&hint).count(), 1, "said once: {table:#?}");
 
-    let json = scene.cli.run(&[&args[..], &["-o", "json"]].concat());
+    let json = fixture.cli.run(&[&args[..], &["-o", "json"]].concat());
     assert_eq!(json.code, 1, "{json:#?}");
     let rows: Vec<Value> = serde_json::from_str(&json.out).unwrap();
     assert_eq!(rows.len(), REGIONS.len());
@@ -100,8 +105,8 @@ fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
         assert_eq!(row["outcome"], "down");
         assert_eq!(row["reason"]["code"], "http_body");
         assert_eq!(row["reason"]["text"], reason);
-        let said = row["observation"]["hint"].as_str().unwrap();
-        assert!(said.contains(&hint), "{said}");
+        let actual_hint = row["observation"]["hint"].as_str().unwrap();
+        assert!(actual_hint.contains(&hint), "{actual_hint}");
     }
 }
 
@@ -109,9 +114,9 @@ fn it_is_explained(scene: &Scene, url: &str, keyword: &str) {
 fn the_notification_explains_a_whitespace_mismatch() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let url = flask.url("/health");
-    scene.cli.ok(&[
+    fixture.cli.ok(&[
         "monitor",
         "add",
         "flask",
@@ -123,16 +128,19 @@ fn the_notification_explains_a_whitespace_mismatch() {
         SPACED,
     ]);
 
-    let opened = scene.wait_for("incident.opened", "flask");
-    let said = opened.body["data"]["reason"]["text"].as_str().unwrap();
-    assert!(said.ends_with("(only the whitespace differs)"), "{said}");
-    let mail = scene.wait_for_mail("DOWN: ", "/health");
+    let opened = fixture.wait_for("incident.opened", "flask");
+    let reason = opened.body["data"]["reason"]["text"].as_str().unwrap();
+    assert!(
+        reason.ends_with("(only the whitespace differs)"),
+        "{reason}"
+    );
+    let mail = fixture.wait_for_mail("DOWN: ", "/health");
     assert!(mail.text.unwrap().contains("only the whitespace differs"));
 
-    scene
+    fixture
         .cli
         .ok(&["monitor", "edit", "flask", "--contains", "", "--json", JSON]);
     vigilmon_tests::wait::until_a_command_says("flask is up", SOON, || {
-        scene.monitor("flask")["status"] == "up"
+        fixture.monitor("flask")["status"] == "up"
     });
 }

@@ -18,7 +18,7 @@ use vigilmon_tests::{ports, wait};
 use crate::scene::{SOON, Scene};
 
 /// Adds a monitor that is checked each second, and waits until it is up.
-fn watch(scene: &Scene, name: &str, flags: &[&str]) {
+fn watch(fixture: &Scene, name: &str, flags: &[&str]) {
     let add = [
         "monitor",
         "add",
@@ -28,11 +28,11 @@ fn watch(scene: &Scene, name: &str, flags: &[&str]) {
         "--timeout",
         "900ms",
     ];
-    scene.cli.ok(&[&add, flags].concat());
-    scene.wait_for_status(name, "up");
+    fixture.cli.ok(&[&add, flags].concat());
+    fixture.wait_for_status(name, "up");
 }
 
-/// The code of why it is down, which all regions see when it is tried without saving.
+/// Runs an on-demand check that must fail, and returns the reason code that all regions report.
 #[track_caller]
 fn why(cli: &Cli, flags: &[&str]) -> String {
     let line = [&["monitor", "check", "-o", "json"], flags].concat();
@@ -47,40 +47,40 @@ fn why(cli: &Cli, flags: &[&str]) -> String {
     codes[0].to_owned()
 }
 
-fn opened_for(scene: &Scene, name: &str) -> String {
-    let opened = scene.wait_for("incident.opened", name);
+fn opened_for(fixture: &Scene, name: &str) -> String {
+    let opened = fixture.wait_for("incident.opened", name);
     let code = opened.body["data"]["reason"]["code"].as_str();
     code.unwrap().to_owned()
 }
 
-/// Checks that are under way when a server ends may open the incident for another reason.
+/// A check that is in flight when the server stops may open the incident with another reason.
 #[track_caller]
-fn wait_until_refused(scene: &Scene, name: &str) {
-    scene.wait_for("incident.opened", name);
+fn wait_until_refused(fixture: &Scene, name: &str) {
+    fixture.wait_for("incident.opened", name);
     wait::until_a_command_says(&format!("{name} is refused"), SOON, || {
-        scene.monitor(name)["regions"][0]["reason"]["code"] == "tcp_refused"
+        fixture.monitor(name)["regions"][0]["reason"]["code"] == "tcp_refused"
     });
 }
 
 #[test]
 fn database_ports_are_checked_from_flags_and_files() {
     let mut databases = Databases::start();
-    let scene = Scene::start();
-    // As applications have them, with more than the address.
+    let fixture = Scene::start();
+    // Complete connection URLs, not just addresses.
     let (redis, postgres) = (databases.redis.url(), databases.postgres.url());
     let ping = ["--send", r"PING\r\n", "--expect", "+PONG"];
-    watch(&scene, "cache", &[&["--tcp", &redis], &ping[..]].concat());
-    watch(&scene, "db", &["--tcp", &postgres]);
+    watch(&fixture, "cache", &[&["--tcp", &redis], &ping[..]].concat());
+    watch(&fixture, "db", &["--tcp", &postgres]);
     let file = format!(
         "monitors:\n- name: cache file\n  every: 1s\n  tcp: {{address: '{redis}', send: \"PING\\r\\n\", \
          expect: '+PONG\\r\\n', max_latency: 800ms}}\n"
     );
-    fs::write(scene.up.folder().join("tcp.yaml"), file).unwrap();
-    scene.cli.ok(&["apply", "-f", "tcp.yaml"]);
-    scene.wait_for_status("cache file", "up");
-    let again = scene.cli.ok(&["apply", "-f", "tcp.yaml"]);
+    fs::write(fixture.up.folder().join("tcp.yaml"), file).unwrap();
+    fixture.cli.ok(&["apply", "-f", "tcp.yaml"]);
+    fixture.wait_for_status("cache file", "up");
+    let again = fixture.cli.ok(&["apply", "-f", "tcp.yaml"]);
     assert_eq!(again, "no changes\n");
-    let shown = scene.monitor("cache");
+    let shown = fixture.monitor("cache");
     assert_eq!(shown["kind"], "tcp");
     assert_eq!(shown["tcp"]["expect"], "+PONG");
     assert!(!shown.to_string().contains("PING"), "{shown}");
@@ -88,21 +88,21 @@ fn database_ports_are_checked_from_flags_and_files() {
     databases.redis.stop();
     databases.postgres.stop();
     for name in ["cache", "cache file", "db"] {
-        wait_until_refused(&scene, name);
+        wait_until_refused(&fixture, name);
     }
     databases.redis.start_again();
     databases.postgres.start_again();
     for name in ["cache", "cache file", "db"] {
-        scene.wait_for("incident.resolved", name);
+        fixture.wait_for("incident.resolved", name);
     }
 
-    // What it expects now, Redis never says.
+    // Expect a reply that Redis never sends.
     let edit = ["monitor", "edit", "cache", "--expect", "220 "];
-    scene
+    fixture
         .cli
         .ok(&[&edit[..], &["--max-latency", "700ms"]].concat());
-    scene.wait_for_status("cache", "down");
-    assert_eq!(scene.monitor("cache")["tcp"]["max_latency_ms"], 700);
+    fixture.wait_for_status("cache", "down");
+    assert_eq!(fixture.monitor("cache")["tcp"]["max_latency_ms"], 700);
 }
 
 #[test]
@@ -121,9 +121,9 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
         certificate.not_after = date_time_ymd(2020, 3, 1);
     });
     let trusted = trusted.to_str().unwrap().to_owned();
-    let scene = Scene::start_with(|options, _| options.env("SSL_CERT_FILE", &trusted));
+    let fixture = Scene::start_with(|options, _| options.env("SSL_CERT_FILE", &trusted));
 
-    // nginx runs as nobody, and the folders of tests are their own.
+    // nginx runs as `nobody`, and temporary directories are private.
     let all = fs::Permissions::from_mode(0o755);
     fs::set_permissions(folder.path(), all).unwrap();
     let (plain, web) = (ports::free(), ports::free());
@@ -134,33 +134,36 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
     let _nginx = Nginx::start(plain, &tls);
     let mut openssl = TlsServer::start(&good);
     let at = |port: u16| format!("localhost:{port}");
-    watch(&scene, "web", &["--tls", &at(web)]);
-    watch(&scene, "other", &["--tls", &at(openssl.port())]);
+    watch(&fixture, "web", &["--tls", &at(web)]);
+    watch(&fixture, "other", &["--tls", &at(openssl.port())]);
     let reversed = ["--over-tls", "--send", r"abc\n", "--expect", "cba"];
     let other = at(openssl.port());
     watch(
-        &scene,
+        &fixture,
         "answer",
         &[&["--tcp", &other], &reversed[..]].concat(),
     );
 
-    // Every kind over TLS tells the certificate's dates, by which people are warned.
+    // Every check over TLS reports the certificate's dates, which expiry warnings need.
     for name in ["web", "other", "answer"] {
-        let left = scene.monitor(name)["certificate"]["days_left"].as_u64();
+        let left = fixture.monitor(name)["certificate"]["days_left"].as_u64();
         assert!(left.is_some_and(|days| days > 300), "{name}: {left:?}");
     }
 
     openssl.stop();
     for name in ["other", "answer"] {
-        wait_until_refused(&scene, name);
+        wait_until_refused(&fixture, name);
     }
     let old = TlsServer::start(&expired);
-    assert_eq!(why(&scene.cli, &["--tls", &at(old.port())]), "tls_expired");
-    assert_eq!(why(&scene.cli, &["--tls", &at(plain)]), "tls_handshake");
+    assert_eq!(
+        why(&fixture.cli, &["--tls", &at(old.port())]),
+        "tls_expired"
+    );
+    assert_eq!(why(&fixture.cli, &["--tls", &at(plain)]), "tls_handshake");
     let any = ["monitor", "check", "--tls", &at(old.port()), "--insecure"];
-    scene.cli.ok(&any);
+    fixture.cli.ok(&any);
     let strict = [&any[2..], &["--cert-min-validity", "72h"]].concat();
-    assert_eq!(why(&scene.cli, &strict), "tls_min_validity");
+    assert_eq!(why(&fixture.cli, &strict), "tls_min_validity");
 }
 
 #[test]
@@ -170,61 +173,61 @@ fn grpc_servers_are_up_while_they_report_serving() {
     let identity = authority.issue(folder.path(), |_| {});
     let plain = HealthServer::start(None);
     let over_tls = HealthServer::start(Some(&identity));
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let at = |server: &HealthServer| format!("localhost:{}", server.port());
-    watch(&scene, "shop", &["--grpc", &at(&plain)]);
+    watch(&fixture, "shop", &["--grpc", &at(&plain)]);
     watch(
-        &scene,
+        &fixture,
         "cart",
         &["--grpc", &at(&plain), "--service", "shop.v1.Cart"],
     );
-    fs::write(scene.up.folder().join("ca.pem"), authority.pem()).unwrap();
+    fs::write(fixture.up.folder().join("ca.pem"), authority.pem()).unwrap();
     let file = format!(
         "monitors:\n- name: secured\n  every: 1s\n  grpc: {{address: '{}', over_tls: true, tls_ca: ca.pem}}\n",
         at(&over_tls)
     );
-    fs::write(scene.up.folder().join("grpc.yaml"), file).unwrap();
-    scene.cli.ok(&["apply", "-f", "grpc.yaml"]);
-    scene.wait_for_status("secured", "up");
+    fs::write(fixture.up.folder().join("grpc.yaml"), file).unwrap();
+    fixture.cli.ok(&["apply", "-f", "grpc.yaml"]);
+    fixture.wait_for_status("secured", "up");
 
     plain.serve(false);
     for name in ["shop", "cart"] {
-        assert_eq!(opened_for(&scene, name), "grpc_status");
+        assert_eq!(opened_for(&fixture, name), "grpc_status");
     }
     plain.serve(true);
     for name in ["shop", "cart"] {
-        scene.wait_for("incident.resolved", name);
+        fixture.wait_for("incident.resolved", name);
     }
     let unknown = ["--grpc", &at(&plain), "--service", "shop.v1.Till"];
-    assert_eq!(why(&scene.cli, &unknown), "grpc_status");
+    assert_eq!(why(&fixture.cli, &unknown), "grpc_status");
     over_tls.serve(false);
-    assert_eq!(opened_for(&scene, "secured"), "grpc_status");
+    assert_eq!(opened_for(&fixture, "secured"), "grpc_status");
     let untrusted = ["--grpc", &at(&over_tls), "--over-tls"];
-    assert_eq!(why(&scene.cli, &untrusted), "tls_untrusted");
+    assert_eq!(why(&fixture.cli, &untrusted), "tls_untrusted");
 }
 
 #[test]
 fn an_unresponsive_server_times_out_for_every_check_type() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
-    let scene = Scene::start();
+    let fixture = Scene::start();
     for flags in [
         &["--tcp", &address, "--expect", "220"][..],
         &["--tls", &address],
         &["--grpc", &address],
     ] {
         let flags = [flags, &["--timeout", "1s"]].concat();
-        assert_eq!(why(&scene.cli, &flags), "timeout", "{flags:?}");
+        assert_eq!(why(&fixture.cli, &flags), "timeout", "{flags:?}");
     }
-    // A connection is all that is wanted of it.
-    scene.cli.ok(&["monitor", "check", "--tcp", &address]);
+    // Without `--expect`, a successful connection is enough.
+    fixture.cli.ok(&["monitor", "check", "--tcp", &address]);
 }
 
 #[test]
 fn flags_of_another_check_type_are_reported_with_all_other_errors() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let refused = |line: &[&str]| {
-        let done = scene.cli.run(line);
+        let done = fixture.cli.run(line);
         assert_ne!(done.code, 0, "{done:#?}");
         done.err
     };
@@ -241,22 +244,22 @@ fn flags_of_another_check_type_are_reported_with_all_other_errors() {
         "--timeout",
         "1ms",
     ]);
-    for said in [
+    for expected in [
         "--tcp",
         "--method",
         "--send",
         "--timeout",
         "it applies only to --http",
     ] {
-        assert!(all.contains(said), "{said}: {all}");
+        assert!(all.contains(expected), "{expected}: {all}");
     }
     assert!(refused(&["monitor", "add", "db"]).contains("--grpc"));
     let two = ["monitor", "add", "db", "--tcp", "db:1", "--tls", "db:1"];
     assert!(refused(&two).contains("cannot be used with"));
     let both = ["monitor", "check", "witness", "--tcp", "db:1"];
     assert!(refused(&both).contains("more than one target specified"));
-    // The monitor is one of HTTP, which no flag says.
+    // No flag specifies the type, so the stored type (HTTP) applies.
     let edit = ["monitor", "edit", "witness", "--service", "a"];
     assert!(refused(&edit).contains("not an option of an HTTP check"));
-    assert_eq!(scene.cli.rows(&["monitor", "list"]).len(), 1);
+    assert_eq!(fixture.cli.rows(&["monitor", "list"]).len(), 1);
 }

@@ -16,9 +16,9 @@ use crate::scene::Scene;
 fn smtp_servers_are_checked_with_and_without_tls() {
     let mut upgrading = MailServer::start_with(Protection::StartTls, None);
     let implicit = MailServer::start_with(Protection::Wrapped, None);
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (plain, submission, smtps) = (
-        scene.mail().address(),
+        fixture.mail().address(),
         upgrading.address(),
         implicit.address(),
     );
@@ -33,7 +33,7 @@ fn smtp_servers_are_checked_with_and_without_tls() {
         &submission_ca,
     ];
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[
             Case::up(&["--smtp", &plain]).without("days_left"),
             Case::up(&starttls).containing("days_left"),
@@ -51,12 +51,12 @@ fn smtp_servers_are_checked_with_and_without_tls() {
         ],
     );
 
-    add_monitor(&scene, "submission", &starttls);
-    let shown = scene.monitor("submission");
+    add_monitor(&fixture, "submission", &starttls);
+    let shown = fixture.monitor("submission");
     assert_eq!(shown["kind"], "smtp");
     assert_eq!(shown["smtp"]["starttls"], true);
     upgrading.stop();
-    scene.wait_for("incident.opened", "submission");
+    fixture.wait_for("incident.opened", "submission");
 }
 
 #[test]
@@ -67,8 +67,8 @@ fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
         certificate.not_after = (SystemTime::now() + Duration::from_secs(10 * 86_400)).into();
     });
     let dovecot = Dovecot::start(&identity);
-    let scene = Scene::with_email();
-    fs::write(scene.up.folder().join("ca.pem"), authority.pem()).unwrap();
+    let fixture = Scene::with_email();
+    fs::write(fixture.up.folder().join("ca.pem"), authority.pem()).unwrap();
     let mut cases = Vec::new();
     for (flag, other, ports) in [
         ("--imap", "--pop3", dovecot.imap),
@@ -84,14 +84,17 @@ fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
             Case::down(&[other, &plain], "mail_reply").containing(flag),
         ]);
     }
-    assert_cases(&scene.cli, &cases);
+    assert_cases(&fixture.cli, &cases);
 
     let file = format!(
         "monitors:\n- name: imap\n  every: 2s\n  imap: {{address: 'localhost:{}', starttls: true, tls_ca: ca.pem}}\n",
         dovecot.imap[0]
     );
-    fs::write(scene.up.folder().join("mail.yaml"), file).unwrap();
-    scene.cli.ok(&["apply", "-f", "mail.yaml"]);
-    assert_eq!(scene.cli.ok(&["apply", "-f", "mail.yaml"]), "no changes\n");
-    scene.wait_for("monitor.certificate_expiring", "imap");
+    fs::write(fixture.up.folder().join("mail.yaml"), file).unwrap();
+    fixture.cli.ok(&["apply", "-f", "mail.yaml"]);
+    assert_eq!(
+        fixture.cli.ok(&["apply", "-f", "mail.yaml"]),
+        "no changes\n"
+    );
+    fixture.wait_for("monitor.certificate_expiring", "imap");
 }

@@ -32,10 +32,10 @@ const RESULT_WITHIN: Duration = Duration::from_secs(60);
 
 /// Adds a monitor that is checked every second, and waits until it is up.
 #[track_caller]
-pub(crate) fn add_monitor(scene: &Scene, name: &str, flags: &[&str]) {
+pub(crate) fn add_monitor(fixture: &Scene, name: &str, flags: &[&str]) {
     let add = ["monitor", "add", name, "--every", "1s"];
-    scene.cli.ok(&[&add, flags].concat());
-    scene.wait_for_status(name, "up");
+    fixture.cli.ok(&[&add, flags].concat());
+    fixture.wait_for_status(name, "up");
 }
 
 /// Runs `monitor check` in one region, and returns its result.

@@ -12,7 +12,7 @@ use crate::scene::Scene;
 fn mqtt_brokers_are_checked_from_flags_and_files() {
     let broker = Mosquitto::start();
     broker.retain("pump/1/status", "online");
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let open = format!("mqtt://127.0.0.1:{}", broker.open_port);
     let login = |user_info: &str| format!("mqtt://{user_info}127.0.0.1:{}", broker.login_port);
     let user = login(&format!("{USER}@"));
@@ -24,7 +24,7 @@ fn mqtt_brokers_are_checked_from_flags_and_files() {
     );
     let status = "pump/+/status";
     #[rustfmt::skip] // one case per row
-    assert_cases(&scene.cli, &[
+    assert_cases(&fixture.cli, &[
         Case::up(&["--mqtt", &open]),
         Case::up(&["--mqtt", &encoded]),
         Case::up(&["--mqtt", &secure, "--password", PASSWORD, "--tls-ca", &ca]),
@@ -39,17 +39,17 @@ fn mqtt_brokers_are_checked_from_flags_and_files() {
         Case::down(&["--mqtt", &closed], "tcp_refused"),
     ]);
 
-    add_monitor(&scene, "pump", &["--mqtt", &encoded, "--topic", status]);
-    let shown = scene.monitor("pump");
+    add_monitor(&fixture, "pump", &["--mqtt", &encoded, "--topic", status]);
+    let shown = fixture.monitor("pump");
     assert_eq!(shown["kind"], "mqtt");
     assert_eq!(shown["target"], login("").as_str());
     assert_eq!(shown["mqtt"]["topic"], status);
-    let exported = scene.cli.ok(&["export"]);
+    let exported = fixture.cli.ok(&["export"]);
     assert!(!format!("{shown}{exported}").contains("canary"));
-    fs::write(scene.up.folder().join("export.yaml"), exported).unwrap();
-    let applied = scene.cli.ok(&["apply", "-f", "export.yaml"]);
+    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 
     drop(broker);
-    scene.wait_for("incident.opened", "pump");
+    fixture.wait_for("incident.opened", "pump");
 }

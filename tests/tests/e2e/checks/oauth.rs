@@ -29,12 +29,12 @@ fn checks_request_reuse_and_renew_access_tokens() {
         .with_machine_client("body&client", "client_secret_post")
         .with_machine_client("saved", "client_secret_basic");
     provider.start("http://127.0.0.1", Dialect::Userinfo);
-    let scene = Scene::start();
-    assert_single_checks(&scene, &provider);
-    assert_saved_monitor(&scene, &provider);
+    let fixture = Scene::start();
+    assert_single_checks(&fixture, &provider);
+    assert_saved_monitor(&fixture, &provider);
 }
 
-fn assert_single_checks(scene: &Scene, provider: &Provider) {
+fn assert_single_checks(fixture: &Scene, provider: &Provider) {
     let [api, token_url] = ["/api", "/token"].map(|path| provider.issuer() + path);
     let [basic, body] = ["basic client", "body&client"].map(|id| format!("{id}:{CLIENT_SECRET}"));
     let (websocket, proxy) = (WebSocketServer::start(Some(&api)), Proxy::http(true, ""));
@@ -46,7 +46,7 @@ fn assert_single_checks(scene: &Scene, provider: &Provider) {
     let http = flags(target, &token_url, &basic);
     let ws = flags(["--ws", &ws_url], &token_url, &basic);
     #[rustfmt::skip] // one case per row
-    assert_cases(&scene.cli, &[
+    assert_cases(&fixture.cli, &[
         Case::up(&with(&http, &["--oauth-scope", "read", "--json", r#"$.scope == "read""#])),
         Case::up(&with(&flags(target, &token_url, &body), &["--oauth-auth", "body"])),
         Case::up(&with(&flags(target, &named_url, &basic), &["--resolver", &resolver])),
@@ -61,8 +61,8 @@ fn assert_single_checks(scene: &Scene, provider: &Provider) {
 
     // Both targets echo the token.
     let failures = [
-        check(&scene.cli, &with(&http, &["--contains", "absent"])),
-        check(&scene.cli, &with(&ws, &["--expect", "absent"])),
+        check(&fixture.cli, &with(&http, &["--contains", "absent"])),
+        check(&fixture.cli, &with(&ws, &["--expect", "absent"])),
     ];
     let failures = serde_json::to_string(&failures).unwrap();
     let tokens = issued(provider, "basic client");
@@ -70,13 +70,13 @@ fn assert_single_checks(scene: &Scene, provider: &Provider) {
     assert!(tokens.iter().all(|it| !failures.contains(it)), "{failures}");
 }
 
-fn assert_saved_monitor(scene: &Scene, provider: &Provider) {
+fn assert_saved_monitor(fixture: &Scene, provider: &Provider) {
     let [api, token_url] = ["/api", "/token"].map(|path| provider.issuer() + path);
     let client = format!("saved:{CLIENT_SECRET}");
     let add = ["monitor", "add", "api", "--every", "1s"];
     let add = with(&add, &["--regions", REGIONS[0]]);
     let http = flags(["--http", &api], &token_url, &client);
-    scene.cli.ok(&with(&add, &http));
+    fixture.cli.ok(&with(&add, &http));
     // A slow token request can time out and be repeated, so tokens are counted from a success.
     let wait_for_checks = |more: usize| {
         let accepted = || provider.log().matches("accepted saved").count();
@@ -89,13 +89,13 @@ fn assert_saved_monitor(scene: &Scene, provider: &Provider) {
     let _ = Visitor::at(&provider.issuer()).get("/revoke").expect(200);
     assert!(wait_for_checks(2) > tokens);
 
-    let shown = scene.monitor("api");
+    let shown = fixture.monitor("api");
     assert_eq!(shown["http"]["oauth_token_url"], token_url.as_str());
-    let text = scene.cli.ok(&["monitor", "show", "api"]);
-    let (exported, audit) = (scene.cli.ok(&["export"]), scene.cli.ok(&["audit"]));
+    let text = fixture.cli.ok(&["monitor", "show", "api"]);
+    let (exported, audit) = (fixture.cli.ok(&["export"]), fixture.cli.ok(&["audit"]));
     assert!(!format!("{shown}{text}{exported}{audit}").contains("canary"));
-    fs::write(scene.up.folder().join("export.yaml"), exported).unwrap();
-    let applied = scene.cli.ok(&["apply", "-f", "export.yaml"]);
+    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 }
 

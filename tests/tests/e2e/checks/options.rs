@@ -18,18 +18,18 @@ use crate::scene::Scene;
 
 /// Requires that no output shows `secret`, and that the exported file applies without a change.
 #[track_caller]
-fn assert_hidden_and_exported(scene: &Scene, name: &str, secret: &str) {
-    let exported = scene.cli.ok(&["export"]);
+fn assert_hidden_and_exported(fixture: &Scene, name: &str, secret: &str) {
+    let exported = fixture.cli.ok(&["export"]);
     for output in [
         &exported,
-        &scene.cli.ok(&["monitor", "show", name]),
-        &scene.monitor(name).to_string(),
-        &scene.cli.ok(&["audit", "-o", "json"]),
+        &fixture.cli.ok(&["monitor", "show", name]),
+        &fixture.monitor(name).to_string(),
+        &fixture.cli.ok(&["audit", "-o", "json"]),
     ] {
         assert!(!output.contains(secret), "{output}");
     }
-    fs::write(scene.up.folder().join("exported.yaml"), exported).unwrap();
-    scene.cli.ok(&["diff", "-f", "exported.yaml"]);
+    fs::write(fixture.up.folder().join("exported.yaml"), exported).unwrap();
+    fixture.cli.ok(&["diff", "-f", "exported.yaml"]);
 }
 
 #[track_caller]
@@ -60,7 +60,8 @@ fn http_checks_go_through_http_and_socks5_proxies() {
     let _nginx = Nginx::start(plain, &config);
     let (http, socks) = (Proxy::http(true, ""), Proxy::socks5(true));
     let (open_http, open_socks) = (Proxy::http(false, ""), Proxy::socks5(false));
-    let scene = Scene::start_with(|options, _| options.env("SSL_CERT_FILE", ca.to_str().unwrap()));
+    let fixture =
+        Scene::start_with(|options, _| options.env("SSL_CERT_FILE", ca.to_str().unwrap()));
 
     let site = format!("http://127.0.0.1:{plain}");
     let (moved, private) = (format!("{site}/moved"), format!("{site}/private"));
@@ -87,7 +88,7 @@ fn http_checks_go_through_http_and_socks5_proxies() {
         &[&site, "--proxy", &unreachable],
         "proxy_failed",
     ));
-    assert_cases(&scene.cli, &cases);
+    assert_cases(&fixture.cli, &cases);
     let requests = open_http.requests();
     for line in [
         format!("GET {moved}"),
@@ -97,11 +98,11 @@ fn http_checks_go_through_http_and_socks5_proxies() {
     }
 
     let flags = ["--http", &tls, "--proxy", &http.url()];
-    add_monitor(&scene, "shop", &flags);
-    assert_hidden_and_exported(&scene, "shop", PASSWORD);
+    add_monitor(&fixture, "shop", &flags);
+    assert_hidden_and_exported(&fixture, "shop", PASSWORD);
     for option in ["--resolver", "--connect-to"] {
         let flags = [&flags[..], &[option, "127.0.0.1"]].concat();
-        assert_rejected(&scene.cli, &flags, "cannot be combined");
+        assert_rejected(&fixture.cli, &flags, "cannot be combined");
     }
 }
 
@@ -113,7 +114,7 @@ fn names_are_resolved_by_the_monitors_own_dns_server() {
     ]);
     let silent = Dnsmasq::start(&[]);
     silent.fall_silent();
-    let (site, health, scene) = (Target::start(), HealthServer::start(None), Scene::start());
+    let (site, health, fixture) = (Target::start(), HealthServer::start(None), Scene::start());
     site.behave(Behaviour::body(r#"{"v": "2.1", "items": [1, 2, 3]}"#));
 
     let (udp, tcp) = (
@@ -147,7 +148,7 @@ fn names_are_resolved_by_the_monitors_own_dns_server() {
             .containing("unknown credentials")
             .without("hunter3"),
     ];
-    assert_cases(&scene.cli, &cases);
+    assert_cases(&fixture.cli, &cases);
 
     let mut flags = vec![
         "--http",
@@ -165,12 +166,12 @@ fn names_are_resolved_by_the_monitors_own_dns_server() {
     ] {
         flags.extend(["--json", assertion]);
     }
-    add_monitor(&scene, "shop", &flags);
-    assert_eq!(scene.monitor("shop")["http"]["resolver"], udp);
-    add_monitor(&scene, "private", &login);
+    add_monitor(&fixture, "shop", &flags);
+    assert_eq!(fixture.monitor("shop")["http"]["resolver"], udp);
+    add_monitor(&fixture, "private", &login);
     for secret in [PASSWORD, "key-1234"] {
-        assert_hidden_and_exported(&scene, "private", secret);
+        assert_hidden_and_exported(&fixture, "private", secret);
     }
     let flags = ["--dns", "example.com", "--server", &udp, "--resolver", &udp];
-    assert_rejected(&scene.cli, &flags, "resolver");
+    assert_rejected(&fixture.cli, &flags, "resolver");
 }

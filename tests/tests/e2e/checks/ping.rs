@@ -14,20 +14,20 @@ use vigilmon_tests::wait;
 use crate::scene::SOON;
 
 const REGION: &str = "us-east";
-/// Where Vigilmon runs, and what it pings.
+/// The network namespaces of Vigilmon and of the ping target.
 pub(crate) const MACHINES: [&str; 2] = ["vigilmon", "host"];
 pub(crate) const HOST: &str = "10.77.0.2";
 
-/// `vigilmon up` on a machine of its own.
+/// `vigilmon up` in its own network namespace.
 pub(crate) struct Machine {
-    // Dropped in this order: the process first, then its folder.
+    // Declared first, so that the process stops before its directory is removed.
     _process: Process,
     folder: TempDir,
     within: Vec<OsString>,
 }
 
 impl Machine {
-    /// Starts it there, below the program `limits` where there is one.
+    /// Starts `vigilmon up`, wrapped in the command `limits` unless that is empty.
     pub(crate) fn start(network: &Network, limits: &[&str]) -> Self {
         let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
         let within = network.enter(MACHINES[0]);
@@ -60,7 +60,7 @@ impl Machine {
         Cli::new(&context, self.folder.path()).within(&self.within)
     }
 
-    /// What one check on demand sees: the outcome, and its reason's code and text.
+    /// Runs an on-demand check. Returns the outcome, reason code and reason text.
     #[track_caller]
     pub(crate) fn check(&self, flags: &[&str]) -> (String, String, String) {
         let done = self
@@ -90,15 +90,15 @@ fn run(network: &Network, machine: &str, command: &[&str]) {
     assert!(done.status.success(), "{command:?}: {done:?}");
 }
 
-/// Lets a machine drop the requests for which this holds, and only those.
+/// Makes the target drop only the echo requests that match an nftables expression.
 #[track_caller]
-fn drop_requests(network: &Network, which: &str) {
+fn drop_requests(network: &Network, filter: &str) {
     let rules = format!(
         "flush ruleset
          table inet loss {{
              chain input {{
                  type filter hook input priority 0;
-                 icmp type echo-request {which} drop
+                 icmp type echo-request {filter} drop
              }}
          }}"
     );
@@ -117,7 +117,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
     let ping = ["--ping", HOST, "--timeout", "2s"];
     assert_eq!(machine.check(&ping).0, "up");
 
-    // Of three packets in a row exactly one meets a counter's first of three numbers.
+    // Drops exactly one of any three consecutive packets.
     drop_requests(&network, "numgen inc mod 3 0");
     assert_eq!(machine.check(&ping).0, "up");
     let strict = [&ping[..], &["--max-loss", "30%"]].concat();
@@ -138,7 +138,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
         ("timeout", "timeout after 2s without a reply to 3 packets")
     );
 
-    // From a file, as a monitor that goes on.
+    // The same check as a saved monitor, applied from a file.
     let cli = machine.cli();
     let file = folder.path().join("ping.yaml");
     let monitor = format!(
@@ -168,7 +168,7 @@ fn an_agent_that_may_not_ping_gets_no_such_monitors() {
         "--inh-caps=-net_raw",
         "--",
     ];
-    let own = [["--ping", "127.0.0.1"], ["--ping", "::1"]];
+    let loopback_pings = [["--ping", "127.0.0.1"], ["--ping", "::1"]];
 
     let machine = Machine::start(&network, &no_raw_sockets);
     let cli = machine.cli();
@@ -179,24 +179,23 @@ fn an_agent_that_may_not_ping_gets_no_such_monitors() {
         let host = cli.json(&["monitor", "show", "host"]);
         host["regions"][0]["reason"]["code"] == "agent_capability"
     });
-    for ping in own {
+    for ping in loopback_pings {
         assert_ne!(machine.check(&ping).0, "down");
     }
     drop(machine);
 
     // With raw sockets.
     let machine = Machine::start(&network, &[]);
-    for ping in own {
+    for ping in loopback_pings {
         assert_eq!(machine.check(&ping).0, "up", "{ping:?}");
     }
     drop(machine);
 
-    // With datagram sockets, which its group may use from now on.
-    // Who runs the tests is root there.
+    // With datagram sockets, allowed for group 0. The test user is root in the namespace.
     let allow = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
     run(&network, MACHINES[0], &["sh", "-c", allow]);
     let machine = Machine::start(&network, &no_raw_sockets);
-    for ping in own {
+    for ping in loopback_pings {
         assert_eq!(machine.check(&ping).0, "up", "{ping:?}");
     }
 }

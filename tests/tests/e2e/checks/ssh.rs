@@ -10,10 +10,10 @@ use crate::scene::{SOON, Scene};
 #[test]
 fn an_ssh_server_is_up_while_it_identifies_itself() {
     let mut sshd = Sshd::start();
-    let scene = Scene::with_email();
-    let (address, smtp) = (sshd.address(), scene.mail().address());
+    let fixture = Scene::with_email();
+    let (address, smtp) = (sshd.address(), fixture.mail().address());
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[
             Case::up(&["--ssh", &address]),
             Case::up(&["--ssh", &address, "--expect", "OpenSSH"]),
@@ -32,10 +32,10 @@ fn an_ssh_server_is_up_while_it_identifies_itself() {
 
     sshd.process().signal(Signal::STOP);
     let stalled = Case::down(&["--ssh", &address, "--timeout", "1s"], "timeout");
-    assert_cases(&scene.cli, &[stalled]);
+    assert_cases(&fixture.cli, &[stalled]);
     sshd.process().kill();
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[Case::down(&["--ssh", &address], "tcp_refused")],
     );
 }

@@ -13,7 +13,7 @@ const QUERY: &str =
 #[test]
 fn a_udp_server_is_up_while_it_replies() {
     let dnsmasq = Dnsmasq::start(&["txt-record=example.com,healthy"]);
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let address = dnsmasq.address().to_string();
     // localhost may also resolve to ::1, where the port is closed.
     let by_name = format!("udp://localhost:{}", dnsmasq.address().port());
@@ -21,7 +21,7 @@ fn a_udp_server_is_up_while_it_replies() {
     let query = ["--udp", &address, "--send", QUERY];
     let other_text = [&query[..], &["--expect", "other", "--timeout", "3s"]].concat();
     assert_cases(
-        &scene.cli,
+        &fixture.cli,
         &[
             Case::up(&["--udp", &by_name, "--send", QUERY, "--expect", "healthy"]),
             Case::down(&other_text, "reply_mismatch"),
@@ -32,7 +32,7 @@ fn a_udp_server_is_up_while_it_replies() {
             Case::down(&["--udp", &closed, "--send", QUERY], "udp_refused"),
         ],
     );
-    add_monitor(&scene, "dns", &query);
+    add_monitor(&fixture, "dns", &query);
     dnsmasq.fall_silent();
-    scene.wait_for("incident.opened", "dns");
+    fixture.wait_for("incident.opened", "dns");
 }

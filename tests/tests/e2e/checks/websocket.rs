@@ -13,14 +13,14 @@ use crate::scene::{SOON, Scene};
 fn websocket_servers_are_checked_from_flags_and_files() {
     let server = WebSocketServer::start(None);
     let (http_proxy, socks_proxy) = (Proxy::http(true, ""), Proxy::socks5(true));
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let [echo, page, private, origin, ping, close] =
         ["/echo", "/page", "/private", "/origin", "/ping", "/close"].map(|path| server.url(path));
     let (secure, ca) = (server.tls_url("/echo"), server.ca_file());
     let closed = format!("ws://127.0.0.1:{}/", ports::free());
     let plain_port = echo.replace("ws:", "wss:");
     #[rustfmt::skip] // one case per row
-    assert_cases(&scene.cli, &[
+    assert_cases(&fixture.cli, &[
         Case::up(&["--ws", &echo]),
         Case::up(&["--ws", &echo, "--send", r#"{"op": "ping"}"#, "--expect", "ping"]),
         Case::up(&["--ws", &ping, "--expect", "after the pong"]),
@@ -48,17 +48,21 @@ fn websocket_servers_are_checked_from_flags_and_files() {
     });
 
     let flags = ["--bearer", "canary-token", "--send", "hi", "--expect", "hi"];
-    add_monitor(&scene, "chat", &[&["--ws", &private], &flags[..]].concat());
-    let shown = scene.monitor("chat");
+    add_monitor(
+        &fixture,
+        "chat",
+        &[&["--ws", &private], &flags[..]].concat(),
+    );
+    let shown = fixture.monitor("chat");
     assert_eq!(shown["kind"], "ws");
     assert_eq!(shown["target"], private.as_str());
     assert_eq!(shown["ws"]["expect"], "hi");
-    let exported = scene.cli.ok(&["export"]);
+    let exported = fixture.cli.ok(&["export"]);
     assert!(!format!("{shown}{exported}").contains("canary"));
-    fs::write(scene.up.folder().join("export.yaml"), exported).unwrap();
-    let applied = scene.cli.ok(&["apply", "-f", "export.yaml"]);
+    fs::write(fixture.up.folder().join("export.yaml"), exported).unwrap();
+    let applied = fixture.cli.ok(&["apply", "-f", "export.yaml"]);
     assert_eq!(applied, "no changes\n");
 
     drop(server);
-    scene.wait_for("incident.opened", "chat");
+    fixture.wait_for("incident.opened", "chat");
 }

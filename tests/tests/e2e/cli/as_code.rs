@@ -15,13 +15,13 @@ use vigilmon_tests::wait;
 
 use crate::scene::{ADDRESS, SOON, options, place};
 
-/// The inbox of whoever is on call.
+/// The webhook inbox of the on-call channel.
 const ON_CALL: &str = "on-call";
 
-/// When whoever is on call hears of what nobody took, as the file says.
+/// The escalation delay in the configuration file.
 const STEP_AFTER: Duration = Duration::from_secs(15);
 
-/// Two applications on databases of their own, and all that messages reach.
+/// Two applications with separate databases, a coordinator and all notification receivers.
 struct Operations {
     litestar: Application,
     flask: Application,
@@ -53,7 +53,7 @@ impl Operations {
         self.up.cli()
     }
 
-    /// Applies the file; what that printed.
+    /// Applies the configuration file and returns the output.
     #[track_caller]
     fn apply(&self) -> String {
         let reader = Reader::new();
@@ -72,7 +72,7 @@ impl Operations {
         text(&done.stdout)
     }
 
-    /// What messages call a monitor.
+    /// The title of a monitor in notifications.
     fn title(&self, monitor: &str) -> String {
         let (name, path) = match monitor.split_once('-') {
             None => (monitor, "/health".to_owned()),
@@ -86,11 +86,11 @@ impl Operations {
         format!("{} ({monitor})", place(&application.url(&path)))
     }
 
-    /// Waits until mail and Slack say so of each of these monitors.
+    /// Waits for an email and a Slack post with this status for each monitor.
     #[track_caller]
-    fn both_say(&self, word: &str, monitors: [&str; 2]) {
+    fn both_say(&self, status: &str, monitors: [&str; 2]) {
         for monitor in monitors {
-            let title = format!("{word}: {}", self.title(monitor));
+            let title = format!("{status}: {}", self.title(monitor));
             let mail = wait::until(&format!("a mail {title}"), SOON, || {
                 let messages = self.mail.messages().into_iter();
                 messages.into_iter().find(|mail| mail.subject == title)
@@ -103,18 +103,18 @@ impl Operations {
         }
     }
 
-    /// Of which monitors whoever is on call heard what, in order.
+    /// The event types that the on-call channel received for a monitor, in order.
     fn on_call_heard(&self, monitor: &str) -> Vec<String> {
         let messages = self.on_call.messages(ON_CALL).into_iter();
-        let about = messages.filter(|message| message.monitor() == monitor);
-        about.map(|message| message.kind().to_owned()).collect()
+        let matching = messages.filter(|message| message.monitor() == monitor);
+        matching.map(|message| message.kind().to_owned()).collect()
     }
 }
 
 #[test]
 fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() {
-    let mut operations = Operations::start();
-    let planned = operations.apply();
+    let mut deployment = Operations::start();
+    let planned = deployment.apply();
     for line in [
         "+ channel ops-slack",
         "+ route critical",
@@ -123,55 +123,61 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     ] {
         assert!(planned.lines().any(|planned| planned == line), "{planned}");
     }
-    assert_eq!(operations.apply().trim(), "no changes");
-    let cli = operations.cli();
+    assert_eq!(deployment.apply().trim(), "no changes");
+    let cli = deployment.cli();
     wait::until_a_command_says("all six monitors are up", SOON, || {
         let rows = cli.rows(&["monitor", "list"]);
         rows.len() == 6 && rows.iter().all(|row| row["status"] == "up")
     });
 
     let litestar = ["litestar", "litestar-report"];
-    operations.of_litestar.postgres.stop();
-    operations.both_say("DOWN", litestar);
+    deployment.of_litestar.postgres.stop();
+    deployment.both_say("DOWN", litestar);
     for incident in cli.rows(&["incident", "list", "--open"]) {
         cli.ok(&["incident", "ack", incident["id"].as_str().unwrap()]);
     }
-    operations.both_say("ACKNOWLEDGED", litestar);
+    deployment.both_say("ACKNOWLEDGED", litestar);
 
-    // Broken later: its step is the sign that the time of the other's has passed.
+    // Flask fails later, so its escalation proves that Litestar's escalation delay has passed.
     let flask = ["flask", "flask-report"];
-    operations.of_flask.redis.stop();
-    operations.both_say("DOWN", flask);
+    deployment.of_flask.redis.stop();
+    deployment.both_say("DOWN", flask);
     for monitor in flask {
         let what = format!("{monitor} is not taken");
-        let within = STEP_AFTER + SOON;
-        let step = operations
+        let timeout = STEP_AFTER + SOON;
+        let step = deployment
             .on_call
-            .wait_for(ON_CALL, &what, within, |told| told.monitor() == monitor);
+            .wait_for(ON_CALL, &what, timeout, |message| {
+                message.monitor() == monitor
+            });
         assert_eq!(step.body["data"]["step"]["route"], "critical");
         assert_eq!(step.body["data"]["step"]["number"], 1);
     }
 
-    operations.of_litestar.postgres.start_again();
-    operations.of_flask.redis.start_again();
-    operations.both_say("UP", litestar);
-    operations.both_say("UP", flask);
-    let ended = |monitor| operations.on_call_heard(monitor).len() == 2;
+    deployment.of_litestar.postgres.start_again();
+    deployment.of_flask.redis.start_again();
+    deployment.both_say("UP", litestar);
+    deployment.both_say("UP", flask);
+    let ended = |monitor| deployment.on_call_heard(monitor).len() == 2;
     wait::until_true("who was called hears the end", SOON, || {
         flask.iter().all(|m| ended(m))
     });
     for monitor in flask {
-        let heard = operations.on_call_heard(monitor);
-        assert_eq!(heard, ["incident.opened", "incident.resolved"], "{monitor}");
+        let events = deployment.on_call_heard(monitor);
+        assert_eq!(
+            events,
+            ["incident.opened", "incident.resolved"],
+            "{monitor}"
+        );
     }
     for monitor in litestar {
         assert_eq!(
-            operations.on_call_heard(monitor),
+            deployment.on_call_heard(monitor),
             [""; 0],
             "somebody took it"
         );
     }
-    let subjects = operations.mail.messages();
+    let subjects = deployment.mail.messages();
     let subjects: Vec<&str> = subjects.iter().map(|mail| mail.subject.as_str()).collect();
     assert_eq!(
         subjects.len(),

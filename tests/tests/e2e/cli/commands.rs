@@ -8,7 +8,7 @@ use vigilmon_tests::{programs, wait};
 
 use crate::scene::{EVERY, HOOK, SOON, Scene, place};
 
-/// The width that tables keep to.
+/// The maximum width of a table.
 const COLUMNS: usize = 80;
 
 #[test]
@@ -27,15 +27,15 @@ fn the_version_is_printed_with_the_data_format() {
 
 #[test]
 fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
-    scene.watch(
+    fixture.watch(
         "site",
         &target.url(),
         &["--label", "team=web", "--quorum", "all"],
     );
 
-    let shown = scene.monitor("site");
+    let shown = fixture.monitor("site");
     assert_eq!(shown["name"], "site");
     assert_eq!(shown["kind"], "http");
     assert_eq!(shown["target"], target.url());
@@ -46,36 +46,36 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
     assert_eq!(shown["quorum"]["assigned"], 3);
     assert_eq!(shown["regions"].as_array().unwrap().len(), 3);
 
-    scene
+    fixture
         .cli
         .ok(&["monitor", "edit", "site", "--every", "2s", "--quorum", "2"]);
-    let edited = scene.monitor("site");
+    let edited = fixture.monitor("site");
     assert_eq!(
         (&edited["interval_seconds"], &edited["quorum"]["required"]),
         (&2.into(), &2.into())
     );
     assert_eq!(edited["id"], shown["id"]);
 
-    scene.cli.ok(&["monitor", "pause", "site"]);
-    assert_eq!(scene.monitor("site")["status"], "paused");
+    fixture.cli.ok(&["monitor", "pause", "site"]);
+    assert_eq!(fixture.monitor("site")["status"], "paused");
     let names = |rows: Vec<serde_json::Value>| -> Vec<String> {
         rows.iter()
             .map(|row| row["name"].as_str().unwrap().to_owned())
             .collect()
     };
-    let listed = names(scene.cli.rows(&["monitor", "list"]));
+    let listed = names(fixture.cli.rows(&["monitor", "list"]));
     assert!(
         listed.contains(&"site".to_owned()),
         "paused ones are listed too: {listed:?}"
     );
-    scene.cli.ok(&["monitor", "resume", "site"]);
-    scene.wait_for_status("site", "up");
+    fixture.cli.ok(&["monitor", "resume", "site"]);
+    fixture.wait_for_status("site", "up");
 
     let id = shown["id"].as_str().unwrap();
-    scene.cli.ok(&["monitor", "remove", id]);
-    assert_eq!(scene.cli.run(&["monitor", "show", "site"]).code, 3);
+    fixture.cli.ok(&["monitor", "remove", id]);
+    assert_eq!(fixture.cli.run(&["monitor", "show", "site"]).code, 3);
     let before = target.hits().len();
-    scene.let_slots_pass(3);
+    fixture.let_slots_pass(3);
     assert!(
         target.hits().len() <= before + REGIONS.len(),
         "nobody asks it any more"
@@ -84,10 +84,10 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
 
 #[test]
 fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
-    let rows = scene.cli.rows(&["monitor", "check", "site"]);
+    fixture.watch("site", &target.url(), &[]);
+    let rows = fixture.cli.rows(&["monitor", "check", "site"]);
     let mut seen: Vec<&str> = rows
         .iter()
         .map(|row| row["region"].as_str().unwrap())
@@ -99,32 +99,36 @@ fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
         assert!(row["phases"]["first_byte_ms"].is_number(), "{row:#}");
     }
     let url = target.url();
-    let wrong = scene
+    let failed = fixture
         .cli
         .run(&["monitor", "check", &url, "--expect-status", "204"]);
-    assert_eq!(wrong.code, 1, "{wrong:#?}");
-    assert!(wrong.out.contains("200"), "{wrong:#?}");
-    assert_eq!(scene.messages(), 0, "what was asked by hand makes no votes");
+    assert_eq!(failed.code, 1, "{failed:#?}");
+    assert!(failed.out.contains("200"), "{failed:#?}");
+    assert_eq!(
+        fixture.messages(),
+        0,
+        "what was asked by hand makes no votes"
+    );
 }
 
 #[test]
 fn connect_to_checks_one_backend_with_the_urls_hostname() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (good, bad) = (Target::start(), Target::start());
-    // No name server knows the site; nobody is asked for it.
+    // This hostname does not resolve, and is never looked up.
     let url = "http://shop.example/health";
     for (name, target) in [("good", &good), ("bad", &bad)] {
         let backend = place(&target.url());
         let backend = backend.trim_end_matches("/health");
-        scene.watch(name, url, &["--connect-to", backend]);
-        let shown = scene.cli.json(&["monitor", "show", name]);
+        fixture.watch(name, url, &["--connect-to", backend]);
+        let shown = fixture.cli.json(&["monitor", "show", name]);
         assert_eq!(shown["http"]["connect_to"], backend, "{shown:#}");
         assert_eq!(target.hits()[0].headers["host"], "shop.example");
     }
     bad.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "bad");
-    assert_eq!(scene.told("good"), [""; 0]);
-    let named = scene
+    fixture.wait_for("incident.opened", "bad");
+    assert_eq!(fixture.told("good"), [""; 0]);
+    let named = fixture
         .cli
         .run(&["monitor", "edit", "good", "--connect-to", "backend-1"]);
     assert_eq!(named.code, 1, "{named:#?}");
@@ -133,16 +137,21 @@ fn connect_to_checks_one_backend_with_the_urls_hostname() {
 
 #[test]
 fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
-    let scene = Scene::start();
+    let fixture = Scene::start();
     let target = Target::start();
     target.behave_in("us-east", Behaviour::status(503));
     let url = target.url();
     for (name, rule) in [("strict", "any"), ("lax", "2")] {
-        scene
+        fixture
             .cli
             .ok(&["monitor", "add", name, "--http", &url, "--quorum", rule]);
     }
-    let code = |words: &[&str]| scene.cli.run(&[&["monitor", "check"], words].concat()).code;
+    let code = |words: &[&str]| {
+        fixture
+            .cli
+            .run(&[&["monitor", "check"], words].concat())
+            .code
+    };
     assert_eq!((code(&["strict"]), code(&["lax"])), (1, 0));
     assert_eq!(code(&[&url]), 0, "a majority sees it up");
     assert_eq!(code(&[&url, "--quorum", "any"]), 1, "down in one region");
@@ -152,21 +161,21 @@ fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
 
 #[test]
 fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let id = opened.incident();
 
-    scene.cli.ok(&["incident", "ack", id, "--note", "on it"]);
+    fixture.cli.ok(&["incident", "ack", id, "--note", "on it"]);
     assert_eq!(
-        scene.cli.json(&["incident", "show", id])["status"],
+        fixture.cli.json(&["incident", "show", id])["status"],
         "acknowledged"
     );
-    scene.wait_for("incident.updated", "site");
+    fixture.wait_for("incident.updated", "site");
     let all_down = || {
-        let site = scene.monitor("site");
+        let site = fixture.monitor("site");
         site["regions"]
             .as_array()
             .unwrap()
@@ -174,29 +183,29 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
             .all(|row| row["vote"] == "down")
     };
     wait::until_a_command_says("all regions see it", SOON, all_down);
-    let refused = scene.cli.run(&["incident", "resolve", id]);
-    assert_eq!(refused.code, 1, "{refused:#?}");
+    let rejected = fixture.cli.run(&["incident", "resolve", id]);
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(
-        refused.err.contains("3 of 3") && refused.err.contains("--force"),
-        "{refused:#?}"
+        rejected.err.contains("3 of 3") && rejected.err.contains("--force"),
+        "{rejected:#?}"
     );
 
-    scene.cli.ok(&["incident", "resolve", id, "--force"]);
-    let resolved = scene.wait_for("incident.resolved", "site");
+    fixture.cli.ok(&["incident", "resolve", id, "--force"]);
+    let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.body["data"]["incident"]["resolution"], "forced");
     target.wait_for_hits(&REGIONS, 3, EVERY * 20);
     assert!(
-        scene.cli.rows(&["incident", "list", "--open"]).is_empty(),
+        fixture.cli.rows(&["incident", "list", "--open"]).is_empty(),
         "none opens until it was up"
     );
 }
 
 #[test]
 fn tables_fit_eighty_columns_and_routes_list_their_channels() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("a-monitor-with-quite-a-long-name", &target.url(), &[]);
-    scene.cli.ok(&[
+    fixture.watch("a-monitor-with-quite-a-long-name", &target.url(), &[]);
+    fixture.cli.ok(&[
         "route",
         "add",
         "web",
@@ -205,7 +214,7 @@ fn tables_fit_eighty_columns_and_routes_list_their_channels() {
         "--to",
         HOOK,
     ]);
-    assert_eq!(scene.cli.rows(&["route", "list"]).len(), 1);
+    assert_eq!(fixture.cli.rows(&["route", "list"]).len(), 1);
     let tables: [&[&str]; 6] = [
         &["monitor", "list"],
         &["monitor", "results", "a-monitor-with-quite-a-long-name"],
@@ -215,11 +224,11 @@ fn tables_fit_eighty_columns_and_routes_list_their_channels() {
         &["agent", "list"],
     ];
     for table in tables {
-        let out = scene.cli.ok(table);
+        let out = fixture.cli.ok(table);
         let wide = out.lines().find(|line| line.chars().count() > COLUMNS);
         assert_eq!(wide, None, "{table:?}");
     }
-    scene.cli.ok(&["route", "remove", "web"]);
-    let removed = scene.cli.run(&["channel", "remove", HOOK]);
+    fixture.cli.ok(&["route", "remove", "web"]);
+    let removed = fixture.cli.run(&["channel", "remove", HOOK]);
     assert_eq!(removed.code, 0, "{removed:#?}");
 }

@@ -12,7 +12,7 @@ use vigilmon_tests::up::{self, Options, Up};
 
 use crate::scene::SOON;
 
-/// Holds a JSON document against a schema, both files, with the published library.
+/// Validates a YAML or JSON file against a schema file with the `jsonschema` library.
 const VALIDATES: &str = "
 import json, sys, yaml
 from jsonschema import Draft202012Validator
@@ -22,7 +22,7 @@ wrong = [e.message for e in Draft202012Validator(schema).iter_errors(yaml.safe_l
 sys.exit('; '.join(wrong) if wrong else 0)
 ";
 
-/// Where a user finds what no file shows.
+/// Printed for new heartbeats, because files never contain ping URLs.
 const HINT: &str = "hint: run `vigilmon heartbeat show NAME` to get a ping URL\n";
 
 fn write(up: &Up, name: &str, text: &str) {
@@ -37,7 +37,7 @@ fn names(cli: &Cli) -> Vec<String> {
     rows.iter().filter_map(name).collect()
 }
 
-/// As many monitors as said, each with this label.
+/// YAML for `count` monitors with this `team` label.
 fn monitors(prefix: &str, count: usize, team: &str) -> String {
     let mut text = "monitors:\n".to_owned();
     for n in 0..count {
@@ -55,13 +55,13 @@ fn fits_the_schema(schema: &Path, document: &Path) {
         .args([schema, document])
         .output()
         .expect("Python can be started");
-    let said = String::from_utf8_lossy(&python.stderr).into_owned();
-    assert!(python.status.success(), "{}: {said}", document.display());
+    let stderr = String::from_utf8_lossy(&python.stderr).into_owned();
+    assert!(python.status.success(), "{}: {stderr}", document.display());
 }
 
 #[test]
 fn the_documented_examples_apply_idempotently() {
-    // Without agents: the hosts that the examples name are not ours to check.
+    // No agents, so that the hosts in the examples are never contacted.
     let up = Up::start(&Options::coordinator().env("VIGILMON_REGIONS", &up::REGIONS.join(",")));
     let cli = up.cli();
     let secrets = [
@@ -85,8 +85,8 @@ fn the_documented_examples_apply_idempotently() {
         fits_the_schema(&up.folder().join("schema.json"), &up.folder().join(&file));
         let first = cli.run(&["apply", "-f", &file]);
         assert!(first.out.contains("applied: "), "{first:#?}");
-        let all_are_heard_of = !first.err.contains("no channel is notified");
-        assert!(all_are_heard_of, "{first:#?}");
+        let all_are_routed = !first.err.contains("no channel is notified");
+        assert!(all_are_routed, "{first:#?}");
         assert_eq!(cli.ok(&["apply", "-f", &file]), "no changes\n");
         assert_eq!(
             cli.ok(&["diff", "-f", &file, "--exit-code"]),
@@ -144,10 +144,10 @@ monitors:
         "conf/b/c.yml:11:12: monitor m3: every: `soon`",
     ];
     for expected in expected {
-        let said = lines
+        let is_reported = lines
             .iter()
             .any(|line| line.starts_with(&format!("error: {expected}")));
-        assert!(said, "{expected}\n{}", done.err);
+        assert!(is_reported, "{expected}\n{}", done.err);
     }
     assert!(
         done.err.contains("10 problems; nothing was changed"),
@@ -169,7 +169,7 @@ fn files_over_the_limits_are_rejected_with_the_location() {
     }
     let large = "#".repeat(10 * 1024 * 1024 + 1);
     let deep = format!("monitors: {}", "[".repeat(100_000));
-    for (name, text, said) in [
+    for (name, text, expected) in [
         (
             "large.yaml",
             large.as_str(),
@@ -183,7 +183,7 @@ fn files_over_the_limits_are_rejected_with_the_location() {
         write(&up, name, text);
         let done = cli.run(&["apply", "-f", name]);
         assert_eq!(done.code, 1, "{done:#?}");
-        assert!(done.err.contains(said), "{done:#?}");
+        assert!(done.err.contains(expected), "{done:#?}");
         assert!(!done.err.contains("panicked"), "{done:#?}");
     }
     let missing = cli.run(&["apply", "-f", "missing.yaml"]);
@@ -230,11 +230,11 @@ fn files_without_resources_remove_nothing() {
             assert!(done.err.contains("nothing was changed"), "{done:#?}");
         }
     }
-    let beside = ["apply", "-f", "all.yaml", "empty.yaml"];
-    let beside = cli.run(&[&beside[..], &label].concat());
+    let combined = ["apply", "-f", "all.yaml", "empty.yaml"];
+    let combined = cli.run(&[&combined[..], &label].concat());
     assert!(
-        beside.err.contains("empty.yaml: defines no objects"),
-        "{beside:#?}"
+        combined.err.contains("empty.yaml: defines no objects"),
+        "{combined:#?}"
     );
     let failed = cli.run(&["apply", "-f", "empty.yaml"]);
     assert!(
@@ -274,13 +274,13 @@ fn an_export_overwrites_a_file_only_on_request() {
     cli.ok(&["apply", "-f", "all.yaml"]);
     let read = || fs::read_to_string(up.folder().join("all.yaml")).unwrap();
 
-    let refused = cli.run(&["export", "--to", "all.yaml"]);
+    let rejected = cli.run(&["export", "--to", "all.yaml"]);
     assert_eq!(
-        (refused.code, refused.out.as_str()),
+        (rejected.code, rejected.out.as_str()),
         (1, ""),
-        "{refused:#?}"
+        "{rejected:#?}"
     );
-    assert!(refused.err.contains("--force"), "{refused:#?}");
+    assert!(rejected.err.contains("--force"), "{rejected:#?}");
     assert_eq!(read(), by_hand);
 
     let exported = cli.ok(&["export"]);
@@ -325,10 +325,10 @@ fn files_from_windows_editors_and_templates_are_accepted() {
     let text = "monitors:\r\n- {name: a, http: {url: 'http://127.0.0.1:9/', insecure: True, contains: Störung},\r\n   failures: \"2\", every: 30 s, severity: Critical}\r\n";
     write(&up, "plain.yaml", text);
     cli.ok(&["apply", "-f", "plain.yaml"]);
-    let marked = format!("\u{feff}{text}");
-    let utf16 = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect();
+    let with_bom = format!("\u{feff}{text}");
+    let utf16 = |bytes: fn(u16) -> [u8; 2]| with_bom.encode_utf16().flat_map(bytes).collect();
     let saved: [Vec<u8>; 3] = [
-        marked.clone().into_bytes(),
+        with_bom.clone().into_bytes(),
         utf16(u16::to_le_bytes),
         utf16(u16::to_be_bytes),
     ];
@@ -338,10 +338,10 @@ fn files_from_windows_editors_and_templates_are_accepted() {
     }
     let latin: Vec<u8> = text.chars().map(|c| u8::try_from(c).unwrap()).collect();
     fs::write(up.folder().join("latin.yaml"), latin).unwrap();
-    let refused = cli.run(&["apply", "-f", "latin.yaml"]);
-    assert_eq!(refused.code, 1, "{refused:#?}");
-    assert!(refused.err.contains("latin.yaml:2:"), "{refused:#?}");
-    assert!(refused.err.contains("save it as UTF-8"), "{refused:#?}");
+    let rejected = cli.run(&["apply", "-f", "latin.yaml"]);
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
+    assert!(rejected.err.contains("latin.yaml:2:"), "{rejected:#?}");
+    assert!(rejected.err.contains("save it as UTF-8"), "{rejected:#?}");
 }
 
 #[test]
@@ -413,8 +413,8 @@ fn heartbeats_of_a_file_get_urls_that_no_file_shows() {
     write(&up, "taken.yaml", "heartbeats: [{name: m0, every: 1h}]");
     let taken = cli.run(&["apply", "-f", "taken.yaml"]);
     assert_eq!(taken.code, 1, "{taken:#?}");
-    let said = "error: taken.yaml:1:21: heartbeat m0: name: `m0` is an existing monitor";
-    assert!(taken.err.starts_with(said), "{taken:#?}");
+    let expected = "error: taken.yaml:1:21: heartbeat m0: name: `m0` is an existing monitor";
+    assert!(taken.err.starts_with(expected), "{taken:#?}");
 
     write(&up, "less.yaml", &monitors("m", 1, "web"));
     let prune = ["apply", "-f", "less.yaml", "--prune", "--label", "team=web"];
@@ -442,9 +442,9 @@ fn standard_input_is_read_and_environment_values_are_not_parsed() {
         .expect("vigilmon can be started");
     std::io::Write::write_all(&mut child.stdin.take().expect("piped"), text.as_bytes()).unwrap();
     let done = child.wait_with_output().unwrap();
-    let told: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+    let output: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
     assert_eq!(
-        (told["applied"].as_bool(), told["created"].as_u64()),
+        (output["applied"].as_bool(), output["created"].as_u64()),
         (Some(true), Some(1))
     );
     assert_eq!(names(&cli), ["api"]);
@@ -471,8 +471,8 @@ fn concurrent_applies_do_not_interleave() {
             .into()
     });
     assert!(codes.iter().any(|(_, code, _)| *code == 0), "{codes:?}");
-    for (_, code, said) in &codes {
-        assert!(*code == 0 || said.contains("concurrently"), "{codes:?}");
+    for (_, code, stderr) in &codes {
+        assert!(*code == 0 || stderr.contains("concurrently"), "{codes:?}");
     }
     let labels: std::collections::BTreeSet<String> = cli
         .rows(&["monitor", "list"])
@@ -496,7 +496,7 @@ fn up_applies_files_at_startup_or_exits_with_their_errors() {
     .unwrap();
     fs::write(folder.path().join("unknown.yaml"), "monitor: []").unwrap();
 
-    for (file, said) in [
+    for (file, expected) in [
         ("unknown.yaml", "did you mean `monitors`?"),
         ("bad.yaml", "region `mars` does not exist"),
         ("missing.yaml", "missing.yaml"),
@@ -505,7 +505,7 @@ fn up_applies_files_at_startup_or_exits_with_their_errors() {
         let mut process = up::launch_in(folder.path(), &options);
         let status = process.wait(SOON);
         assert_eq!(status.code(), Some(1), "{}", process.log());
-        assert!(process.log().contains(said), "{}", process.log());
+        assert!(process.log().contains(expected), "{}", process.log());
     }
     let mut up = Up::start_in(folder, &Options::new().args(&["-f", "good.yaml"]));
     assert_eq!(names(&up.cli()), ["m0", "m1"]);
@@ -528,8 +528,8 @@ fn apply_is_atomic_across_a_crash() {
         assert_ne!(done.code, 0, "{done:#?}");
         up.process().wait(SOON);
         up.start_again(&Options::new());
-        let there = names(&up.cli()).len();
-        assert!(there == 0 || there == 300, "{point}: {there}");
+        let count = names(&up.cli()).len();
+        assert!(count == 0 || count == 300, "{point}: {count}");
         up.cli().ok(&["apply", "-f", "all.yaml"]);
         assert_eq!(names(&up.cli()).len(), 300);
     }

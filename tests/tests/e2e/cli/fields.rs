@@ -16,17 +16,17 @@ use vigilmon_tests::wait;
 use crate::scene::{HOOK, SOON, Scene};
 
 const PAGE: &str = "reference/json-output.md";
-/// Types that are no objects.
+/// Types that have no field table.
 const PLAIN: [&str; 5] = ["string", "number", "boolean", "time", "map"];
 
 /// The tables of the page.
 #[derive(Default)]
 struct Documented {
-    /// What each command prints: the words that make it, and a type.
+    /// The output type of each command.
     commands: BTreeMap<String, String>,
     /// The types of the fields of each object.
     objects: BTreeMap<String, BTreeMap<String, String>>,
-    /// What was held against them so far.
+    /// The commands that have been checked so far.
     ran: BTreeSet<String>,
     seen: BTreeSet<String>,
     faults: BTreeSet<String>,
@@ -39,7 +39,7 @@ impl Documented {
             .split_once("\n## Output by command")
             .expect("the section");
         let mut all = Self::default();
-        // Objects that have the same fields stand in one row.
+        // Objects with the same fields share a row.
         let mut objects = Vec::new();
         for line in text.lines().filter(|line| line.starts_with('|')) {
             let line = line.replace("\\|", "/");
@@ -68,17 +68,17 @@ impl Documented {
         all
     }
 
-    /// Holds what a command printed against what is written of it. The longest command fits whose
-    /// words all stand in the line, in their order.
+    /// Compares a command's output with its documentation. Uses the longest documented command
+    /// whose words all appear in `line`, in order.
     fn check(&mut self, line: &[&str], printed: &Value) {
-        let fits = |command: &&String| {
+        let is_match = |command: &&String| {
             let mut words = line.iter();
             command.split(' ').all(|word| words.any(|one| *one == word))
         };
         let command = self
             .commands
             .keys()
-            .filter(fits)
+            .filter(is_match)
             .max_by_key(|one| one.len());
         let Some(command) = command.cloned() else {
             self.faults.insert(format!(
@@ -100,16 +100,16 @@ impl Documented {
         if optional && value.is_null() {
             return;
         }
-        let is_right = match (kind, value) {
+        let is_valid = match (kind, value) {
             ("string", Value::String(_))
             | ("number", Value::Number(_))
             | ("boolean", Value::Bool(_)) => true,
             ("time", Value::String(text)) => text.ends_with('Z') && text.find('T') == Some(10),
             ("map", Value::Object(_)) => true,
             (list, Value::Array(items)) if list.starts_with('[') => {
-                let of = list.trim_matches(['[', ']']);
+                let item_type = list.trim_matches(['[', ']']);
                 for item in items {
-                    self.value(at, of, item);
+                    self.value(at, item_type, item);
                 }
                 true
             }
@@ -119,7 +119,7 @@ impl Documented {
             }
             _ => false,
         };
-        if !is_right {
+        if !is_valid {
             self.faults.insert(format!("{at} is no {kind}: {value}"));
         }
     }
@@ -147,18 +147,20 @@ impl Documented {
         self.faults.extend(unknown);
     }
 
-    /// All that was found, and what is documented and was never met. What a list may hold need not
-    /// be in one here, nor what may be absent.
+    /// All mismatches, plus documented commands and objects that were never checked. List items and
+    /// optional objects are exempt.
     fn complaints(&self) -> Vec<String> {
         let commands = self.commands.keys();
         let not_run = commands.filter(|one| !self.ran.contains(*one));
         let not_run = not_run.map(|one| format!("`{one}` is documented and was not run"));
         let kinds = self.objects.values().flat_map(BTreeMap::values);
-        let must: BTreeSet<&String> = kinds
+        let required: BTreeSet<&String> = kinds
             .filter(|kind| !kind.ends_with('?') && !kind.starts_with('['))
             .filter(|kind| !PLAIN.contains(&kind.as_str()))
             .collect();
-        let unseen = must.into_iter().filter(|kind| !self.seen.contains(*kind));
+        let unseen = required
+            .into_iter()
+            .filter(|kind| !self.seen.contains(*kind));
         let unseen = unseen.map(|kind| format!("no `{kind}` was printed"));
         self.faults
             .iter()
@@ -178,26 +180,26 @@ fn quoted(cell: &str) -> impl Iterator<Item = &str> {
 fn alternatives(command: &str) -> Vec<String> {
     command
         .split(' ')
-        .fold(vec![String::new()], |begun, words| {
-            let longer = |begin: &String| -> Vec<String> {
+        .fold(vec![String::new()], |prefixes, words| {
+            let longer = |prefix: &String| -> Vec<String> {
                 let each = words.split('/');
-                each.map(|word| format!("{begin} {word}").trim().to_owned())
+                each.map(|word| format!("{prefix} {word}").trim().to_owned())
                     .collect()
             };
-            begun.iter().flat_map(longer).collect()
+            prefixes.iter().flat_map(longer).collect()
         })
 }
 
 #[test]
 fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_printed() {
-    let scene = Scene::with_email_and(|options, _| options.args(&["--demo"]));
+    let fixture = Scene::with_email_and(|options, _| options.args(&["--demo"]));
     let mut documented = Documented::read();
     let mut run = |line: &[&str]| {
-        let printed = scene.cli.json(line);
+        let printed = fixture.cli.json(line);
         documented.check(line, &printed);
         printed
     };
-    let file = |name: &str| scene.up.folder().join(name).to_str().unwrap().to_owned();
+    let file = |name: &str| fixture.up.folder().join(name).to_str().unwrap().to_owned();
     let id = |value: &Value| value["id"].as_str().unwrap().to_owned();
 
     let target = Target::start();
@@ -234,7 +236,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         run(&[&["monitor", "add", "other"], kind].concat());
         run(&["monitor", "remove", "other"]);
     }
-    scene.wait_for_status("site", "up");
+    fixture.wait_for_status("site", "up");
     for line in [
         "monitor show site",
         "monitor edit site --failures 1",
@@ -291,7 +293,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         run(&line.split(' ').collect::<Vec<_>>());
     }
     let invitation = run(&["member", "invite", "dev@example.com", "--role", "editor"]);
-    Visitor::join(&scene.up, invitation["url"].as_str().unwrap());
+    Visitor::join(&fixture.up, invitation["url"].as_str().unwrap());
     for line in [
         "member set dev@example.com --role viewer",
         "member list",
@@ -302,10 +304,10 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     ] {
         run(&line.split(' ').collect::<Vec<_>>());
     }
-    let job = scene.cli.json(&["heartbeat", "show", "job"]);
+    let job = fixture.cli.json(&["heartbeat", "show", "job"]);
     let ping = format!("{}/start?rid=1", job["ping_url"].as_str().unwrap());
-    let answer = background::post(&ping, &HeaderMap::new(), b"begun");
-    assert_eq!(answer.unwrap().status, 200);
+    let response = background::post(&ping, &HeaderMap::new(), b"begun");
+    assert_eq!(response.unwrap().status, 200);
     for line in [
         "heartbeat show job",
         "heartbeat list",
@@ -316,7 +318,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     }
 
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let incident = opened.incident();
     run(&["monitor", "list"]);
     run(&["monitor", "results", "site"]);
@@ -334,11 +336,11 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "add",
         "spare",
         "--webhook",
-        &scene.receiver.url("spare"),
+        &fixture.receiver.url("spare"),
     ]);
     run(&["channel", "test", HOOK]);
     let sent = || {
-        let all = scene.cli.rows(&["channel", "deliveries", HOOK]);
+        let all = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         all.into_iter().find(|one| one["can_resend"] == true)
     };
     let sent = wait::until("a message is settled", SOON, sent);
@@ -356,17 +358,17 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["agent", "revoke", &id(&agents[0])]);
 
     let reader = "reader@example.com";
-    Visitor::new(&scene.up)
+    Visitor::new(&fixture.up)
         .post("/status/acme/subscribe", &[("email", reader)])
         .expect(200);
     run(&["status-page", "subscribers", "acme"]);
     run(&["status-page", "subscribers", "acme", "--remove", reader]);
 
-    let wanted = file("wanted.yaml");
+    let config_path = file("wanted.yaml");
     let yaml = format!("monitors:\n  - {{name: applied, http: {{url: \"{url}\"}}}}\n");
-    std::fs::write(&wanted, yaml).unwrap();
-    run(&["diff", "-f", &wanted]);
-    run(&["apply", "-f", &wanted]);
+    std::fs::write(&config_path, yaml).unwrap();
+    run(&["diff", "-f", &config_path]);
+    run(&["apply", "-f", &config_path]);
     run(&["backup", &file("state.backup")]);
     run(&["man", &file("man")]);
     run(&["audit"]);
@@ -381,20 +383,20 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     ] {
         run(&line.split(' ').collect::<Vec<_>>());
     }
-    // It exits with 1 where something does not work, such as a disk that is nearly full.
-    let doctor = scene.cli.run(&["doctor", "-o", "json"]);
+    // `doctor` exits with 1 if it finds a problem, such as a nearly full disk.
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]);
     let findings = serde_json::from_str(&doctor.out).unwrap();
     documented.check(&["doctor"], &findings);
-    let event = first_event(&scene, Path::new(&file("watch")));
+    let event = first_event(&fixture, Path::new(&file("watch")));
     documented.check(&["watch"], &event);
 
-    let complaints = documented.complaints();
-    assert!(complaints.is_empty(), "docs/{PAGE}: {complaints:#?}");
+    let problems = documented.complaints();
+    assert!(problems.is_empty(), "docs/{PAGE}: {problems:#?}");
 }
 
-fn first_event(scene: &Scene, out: &Path) -> Value {
+fn first_event(fixture: &Scene, out: &Path) -> Value {
     let watch = ["watch", "-o", "json", "--since-cursor", "oldest"];
-    let watch = scene.cli.start(&watch, out);
+    let watch = fixture.cli.start(&watch, out);
     wait::until("an event is printed", SOON, || {
         let log = watch.log();
         serde_json::from_str(log.lines().find(|line| line.starts_with('{'))?).ok()

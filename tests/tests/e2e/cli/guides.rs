@@ -41,8 +41,8 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
     write_files(&reader, name);
     let mut databases = Databases::start();
     let application = start(&databases);
-    let scene = Scene::with_email();
-    reader.link(&scene.up.data(), "vigilmon-data");
+    let fixture = Scene::with_email();
+    reader.link(&fixture.up.data(), "vigilmon-data");
     let port = ports::free();
     let receiver = start_receiver(&reader, server, port);
     let notified = |what: &str| {
@@ -65,9 +65,9 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
     let listed = run_next();
     for monitor in ["app", "app-live", "app-report"] {
         assert!(listed.contains(monitor), "{listed}");
-        scene.wait_for_status(monitor, "up");
+        fixture.wait_for_status(monitor, "up");
     }
-    assert_eq!(scene.messages(), 0);
+    assert_eq!(fixture.messages(), 0);
 
     databases.redis.stop();
     for monitor in DEPENDENT {
@@ -78,7 +78,7 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
     databases.redis.start_again();
     for monitor in DEPENDENT {
         notified(&format!("incident.resolved {monitor}"));
-        scene.wait_for("incident.resolved", monitor);
+        fixture.wait_for("incident.resolved", monitor);
     }
 
     let ping_url = run_next();
@@ -93,18 +93,18 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
 
     near_miss_is_as_shown(&reader, &blocks(PAGE, "console").concat(), here);
     run_next();
-    scene.wait_for_status("app-report", "up");
+    fixture.wait_for_status("app-report", "up");
     assert_eq!(parts.next(), None, "every line was typed");
     for monitor in DEPENDENT {
         assert_eq!(
-            scene.told(monitor),
+            fixture.told(monitor),
             ["incident.opened", "incident.resolved"]
         );
     }
-    assert!(scene.told("app-live").is_empty());
+    assert!(fixture.told("app-live").is_empty());
 }
 
-/// Gives the reader the files of the application, to which the page must link.
+/// Copies the application's files to the reader's directory. The page must link to them.
 #[track_caller]
 fn write_files(reader: &Reader, name: &str) {
     assert!(page(PAGE).contains(&format!("(../../tests/apps/{name})")));
@@ -132,7 +132,7 @@ fn start_receiver(reader: &Reader, server: &str, port: u16) -> Process {
     receiver
 }
 
-/// The command of the block fails and prints what is shown below it, but for how long it took.
+/// Asserts that the block's command fails with the documented output, ignoring timings.
 #[track_caller]
 fn near_miss_is_as_shown(reader: &Reader, block: &str, here: impl Fn(&str) -> String) {
     let (command, shown) = block.split_once('\n').unwrap();
@@ -142,7 +142,7 @@ fn near_miss_is_as_shown(reader: &Reader, block: &str, here: impl Fn(&str) -> St
     assert_eq!(without_times(shown), without_times(&printed));
 }
 
-/// The words of each line, those that are numbers left out, and so are the columns' widths.
+/// The lines of `text`, without numbers and column padding.
 fn without_times(text: &str) -> Vec<String> {
     let words = |line: &str| {
         let words = line.split_whitespace();

@@ -2,7 +2,7 @@
 
 use vigilmon_tests::up::{Options, Up};
 
-/// What is refused: arguments, the exit code, and what stderr must name.
+/// The arguments, the expected exit code, and the strings that stderr must contain.
 type Refused = (&'static [&'static str], i32, &'static [&'static str]);
 
 const URL: &str = "http://127.0.0.1:9/health";
@@ -157,24 +157,24 @@ const OTHERS: &[Refused] = &[
 fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
-    let mut wrong = Vec::new();
-    let mut judge = |arguments: &[&str], code: i32, named: &[&str]| {
+    let mut failures = Vec::new();
+    let mut judge = |arguments: &[&str], code: i32, expected: &[&str]| {
         let done = cli.run(arguments);
-        let says = named.iter().all(|word| done.err.contains(word));
-        let said_so = done.err.contains("error:") && done.out.is_empty();
-        if done.code != code || !says || !said_so || done.err.contains("panicked") {
-            wrong.push(format!("expected {code} and {named:?}: {done:#?}"));
+        let has_details = expected.iter().all(|word| done.err.contains(word));
+        let is_error = done.err.contains("error:") && done.out.is_empty();
+        if done.code != code || !has_details || !is_error || done.err.contains("panicked") {
+            failures.push(format!("expected {code} and {expected:?}: {done:#?}"));
         }
     };
-    for (arguments, code, named) in MONITORS {
+    for (arguments, code, expected) in MONITORS {
         judge(
             &[&["monitor", "add", "bad"], *arguments].concat(),
             *code,
-            named,
+            expected,
         );
     }
-    for (arguments, code, named) in OTHERS {
-        judge(arguments, *code, named);
+    for (arguments, code, expected) in OTHERS {
+        judge(arguments, *code, expected);
     }
     let nested = format!("${} == 1", "[?(".repeat(3000));
     judge(
@@ -188,7 +188,7 @@ fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
         &["name"],
     );
 
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
     assert!(cli.rows(&["monitor", "list"]).is_empty());
     assert!(cli.rows(&["channel", "list"]).is_empty());
     up.process().must_run();
@@ -203,27 +203,27 @@ fn editor_artifacts_are_stripped_from_a_secret_file() {
         std::fs::write(&path, bytes).unwrap();
         cli.run(&["channel", "add", name, "--slack", "@url"])
     };
-    let marked = add("marked", b"\xef\xbb\xbfhttp://127.0.0.1:9/hunter2\r\n");
-    assert_eq!(marked.code, 0, "{marked:#?}");
+    let with_bom = add("marked", b"\xef\xbb\xbfhttp://127.0.0.1:9/hunter2\r\n");
+    assert_eq!(with_bom.code, 0, "{with_bom:#?}");
     let quoted = add("quoted", b" \"http://127.0.0.1:9/hunter2\" \n");
     assert_eq!(quoted.code, 0, "{quoted:#?}");
-    for (bytes, said) in [
+    for (bytes, expected) in [
         (&b"\n"[..], "url is empty"),
         (b"hunter2\nhunter3", "multiple lines"),
     ] {
-        let refused = add("refused", bytes);
-        assert_eq!(refused.code, 1, "{refused:#?}");
-        assert!(refused.err.contains(said), "{refused:#?}");
-        assert!(!refused.err.contains("hunter"), "{refused:#?}");
+        let rejected = add("refused", bytes);
+        assert_eq!(rejected.code, 1, "{rejected:#?}");
+        assert!(rejected.err.contains(expected), "{rejected:#?}");
+        assert!(!rejected.err.contains("hunter"), "{rejected:#?}");
     }
 }
 
 #[test]
 fn a_pasted_flag_is_rejected_with_its_invalid_character() {
     let up = Up::start(&Options::new());
-    let refused = up.cli().run(&["monitor", "add", "x", "–http", URL]);
-    assert_eq!(refused.code, 2, "{refused:#?}");
-    assert!(refused.err.contains("(U+2013)"), "{refused:#?}");
+    let rejected = up.cli().run(&["monitor", "add", "x", "–http", URL]);
+    assert_eq!(rejected.code, 2, "{rejected:#?}");
+    assert!(rejected.err.contains("(U+2013)"), "{rejected:#?}");
 }
 
 #[test]
@@ -242,13 +242,13 @@ fn a_missing_context_error_lists_the_searched_locations() {
     let folder = tempfile::tempdir().unwrap();
     let done = vigilmon_tests::cli::run_without_context(folder.path(), &["monitor", "list"]);
     assert_ne!(done.code, 0);
-    for place in [
+    for location in [
         "--context",
         "VIGILMON_CONTEXT",
         "vigilmon-data/context.toml",
         ".config/vigilmon",
     ] {
-        assert!(done.err.contains(place), "{place}: {done:#?}");
+        assert!(done.err.contains(location), "{location}: {done:#?}");
     }
 }
 

@@ -11,37 +11,37 @@ use vigilmon_tests::up::{Options, Up};
 
 use crate::scene::{HOOK, MAIL, Scene};
 
-/// `Störung`, with its accent typed as macOS types it in the names of files.
+/// `Störung` in decomposed form (NFD), as in macOS file names.
 const TYPED_APART: &str = "Sto\u{308}rung";
 
 #[test]
 fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    let hook = scene.receiver.url(HOOK);
+    let hook = fixture.receiver.url(HOOK);
     let channel = ["channel", "add", "Störungsdienst", "--webhook", &hook];
     let channel = [&channel[..], &["--secret", receiver::SECRET]].concat();
-    scene.cli.ok(&channel);
+    fixture.cli.ok(&channel);
     let notify = format!("{TYPED_APART}sdienst,{MAIL}");
     let more = ["--label", "team=Büro", "--notify", &notify];
-    scene.watch(TYPED_APART, &target.url(), &more);
+    fixture.watch(TYPED_APART, &target.url(), &more);
     let add = ["heartbeat", "add", "支付", "--every", "25h"];
-    assert_eq!(get(scene.cli.ok(&add).trim()).unwrap().status, 200);
+    assert_eq!(get(fixture.cli.ok(&add).trim()).unwrap().status, 200);
     for typed in ["Störung", TYPED_APART] {
-        assert_eq!(scene.monitor(typed)["name"], "Störung");
+        assert_eq!(fixture.monitor(typed)["name"], "Störung");
     }
     let twice = ["monitor", "add", "Störung", "--http", &target.url()];
-    let refused = scene.cli.run(&twice);
+    let rejected = fixture.cli.run(&twice);
     assert!(
-        refused.err.contains("`Störung` already exists"),
-        "{refused:#?}"
+        rejected.err.contains("`Störung` already exists"),
+        "{rejected:#?}"
     );
 
     target.behave(Behaviour::status(500));
-    scene.wait_for("incident.opened", "Störung");
-    scene.wait_for_mail("DOWN: ", "Störung");
+    fixture.wait_for("incident.opened", "Störung");
+    fixture.wait_for_mail("DOWN: ", "Störung");
 
-    let exported = scene.cli.ok(&["export"]);
+    let exported = fixture.cli.ok(&["export"]);
     for line in [
         "name: Störung\n",
         "name: 支付\n",
@@ -50,11 +50,11 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     ] {
         assert!(exported.contains(line), "{exported}");
     }
-    let file = scene.up.folder().join("names.yaml");
+    let file = fixture.up.folder().join("names.yaml");
     for text in [&exported, &exported.replace("Störung", TYPED_APART)] {
         std::fs::write(&file, text).unwrap();
         let apply = ["apply", "-f", file.to_str().unwrap()];
-        assert_eq!(scene.cli.ok(&apply).trim(), "no changes", "{text}");
+        assert_eq!(fixture.cli.ok(&apply).trim(), "no changes", "{text}");
     }
 
     let pages = [
@@ -62,9 +62,9 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
         ("/?q=ST%C3%96R", "Störung"),
         ("/heartbeats", "支付"),
     ];
-    let cookie = signed_in(&scene.up);
+    let cookie = signed_in(&fixture.up);
     for (path, name) in pages {
-        let page = ask(Method::GET, &scene.up.url(path), &[("cookie", &cookie)]).unwrap();
+        let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert!(
             page.body.contains(&format!(">{name}</a>")),
             "{path}: {}",
@@ -73,8 +73,8 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     }
     // `支付` takes four columns of a terminal.
     let job = ["heartbeat", "add", "job1", "--every", "25h"];
-    scene.cli.ok(&job);
-    let table = scene.cli.ok(&["heartbeat", "list"]);
+    fixture.cli.ok(&job);
+    let table = fixture.cli.ok(&["heartbeat", "list"]);
     let behind = |name: &str| {
         let mut rows = table.lines();
         let row = rows.find_map(|row| row.strip_prefix(name));
@@ -98,18 +98,18 @@ fn a_ping_finds_its_slug_however_the_url_is_written() {
         "na%CC%88chtliche-sto%CC%88rung",
     ];
     for slug in slugs {
-        let answer = raw(&up, &format!("/ping/s/{}/{slug}", key.trim()));
-        assert!(answer.starts_with("HTTP/1.1 200 "), "{slug}: {answer}");
+        let response = raw(&up, &format!("/ping/s/{}/{slug}", key.trim()));
+        assert!(response.starts_with("HTTP/1.1 200 "), "{slug}: {response}");
     }
     let show = ["heartbeat", "show", "Nächtliche Störung"];
     assert_eq!(cli.json(&show)["pings"], slugs.len());
     assert_eq!(cli.json(&show)["slug"], slugs[0]);
     assert!(cli.ok(&show).contains(slugs[1]), "as URLs have it");
-    let made = raw(
+    let created = raw(
         &up,
         &format!("/ping/s/{}/%E6%94%AF%E4%BB%98?create=1", key.trim()),
     );
-    assert!(made.starts_with("HTTP/1.1 201 "), "{made}");
+    assert!(created.starts_with("HTTP/1.1 201 "), "{created}");
     assert_eq!(cli.json(&["heartbeat", "show", "支付"])["pings"], 1);
 }
 
@@ -117,7 +117,7 @@ fn a_ping_finds_its_slug_however_the_url_is_written() {
 fn an_invalid_name_is_rejected_with_the_character_and_the_fix() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
-    for (name, said) in [
+    for (name, expected) in [
         ("Müller & Söhne", "hint: remove `&`"),
         (
             "pay\u{200b}ments",
@@ -128,31 +128,31 @@ fn an_invalid_name_is_rejected_with_the_character_and_the_fix() {
             "hint: replace character 4, a no-break space (U+00A0), with a regular space",
         ),
     ] {
-        let refused = cli.run(&["heartbeat", "add", name, "--every", "25h"]);
-        assert_eq!(refused.code, 1, "{refused:#?}");
-        assert!(refused.err.contains(said), "{refused:#?}");
+        let rejected = cli.run(&["heartbeat", "add", name, "--every", "25h"]);
+        assert_eq!(rejected.code, 1, "{rejected:#?}");
+        assert!(rejected.err.contains(expected), "{rejected:#?}");
     }
 }
 
-/// The answer to a request whose path is sent as it stands, as curl does: HTTP libraries encode it.
+/// Sends a GET with an unencoded path, as curl does. HTTP libraries would encode it.
 fn raw(up: &Up, path: &str) -> String {
     let url = reqwest::Url::parse(&up.url("")).unwrap();
     let mut stream = TcpStream::connect(("127.0.0.1", url.port().unwrap())).unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
-/// The cookie of somebody who signed in.
+/// Signs in and returns the session cookie.
 fn signed_in(up: &Up) -> String {
     let link = up.cli().ok(&["sign-in"]);
     let mut headers = HeaderMap::new();
     let form = HeaderValue::from_static("application/x-www-form-urlencoded");
     headers.insert(header::CONTENT_TYPE, form);
     headers.insert(header::ORIGIN, up.url("").parse().unwrap());
-    let answer = post(link.trim(), &headers, b"to=%2F").unwrap();
-    let cookie = answer.headers["set-cookie"].to_str().unwrap();
+    let response = post(link.trim(), &headers, b"to=%2F").unwrap();
+    let cookie = response.headers["set-cookie"].to_str().unwrap();
     cookie.split(';').next().unwrap().to_owned()
 }

@@ -12,7 +12,7 @@ const PAGE: &str = "getting-started/cli-tutorial.md";
 const ITS_ADDRESS: &str = "192.0.2.10";
 const ITS_DATA: &str = "./vigilmon-data";
 
-/// Somebody who reads, on ports of their own.
+/// A user who follows the tutorial, with free ports instead of the defaults.
 struct Newcomer {
     reader: Reader,
     http: u16,
@@ -30,7 +30,7 @@ impl Newcomer {
         }
     }
 
-    /// Starts a command that stays.
+    /// Starts a long-running command in the background.
     fn start(&mut self, line: &str) {
         let words: Vec<&str> = line.split_whitespace().filter(|w| *w != "\\").collect();
         let (program, arguments) = words.split_first().expect("there is a command");
@@ -50,7 +50,7 @@ impl Newcomer {
         let processes = &mut self.started;
         wait::until_true("the coordinator is ready", SOON, || {
             processes.iter_mut().for_each(Process::must_run);
-            background::get(&url).is_some_and(|answer| answer.status == 200)
+            background::get(&url).is_some_and(|response| response.status == 200)
         });
     }
 
@@ -69,16 +69,16 @@ impl Newcomer {
     }
 }
 
-/// The blocks of a section, in their order.
+/// The code blocks of a section, in order.
 #[track_caller]
 fn section(title: &str, language: &str) -> Vec<String> {
     let page = page(PAGE);
     let (_, from) = page.split_once(&format!("\n## {title}\n")).expect(title);
     let section = from.split("\n## ").next().unwrap_or(from);
     let all = blocks(PAGE, language).into_iter();
-    let here: Vec<String> = all.filter(|block| section.contains(block)).collect();
-    assert!(!here.is_empty(), "{title} has no block of {language}");
-    here
+    let matching: Vec<String> = all.filter(|block| section.contains(block)).collect();
+    assert!(!matching.is_empty(), "{title} has no block of {language}");
+    matching
 }
 
 /// The README's first command, without the build.
@@ -109,7 +109,7 @@ fn the_demo_is_broken_and_fixed_from_a_second_terminal() {
     newcomer.wait_for_status(shop, "down");
     let open = newcomer.reader.types(lines.next().unwrap());
     assert!(open.contains(shop), "{open}");
-    // The demonstration's job fails with its site, some seconds later.
+    // The demo's heartbeat also opens an incident, a few seconds after its site.
     let open = newcomer.json(&["incident", "list", "--open"]);
     let mut open = open.as_array().unwrap().iter();
     let id = open.find(|incident| incident["monitor"]["name"] == shop);
@@ -202,9 +202,9 @@ fn regions_on_separate_machines_detect_an_outage() {
     let printed = newcomer.reader.types(&here(&tokens));
     let context = here("export VIGILMON_CONTEXT=./vigilmon-data/context.toml\n");
     let regions = ["us-east", "eu-west", "ap-southeast"];
-    let made: Vec<&str> = printed.lines().collect();
-    assert_eq!(made.len(), regions.len(), "{printed}");
-    for (region, token) in regions.iter().zip(made) {
+    let created_tokens: Vec<&str> = printed.lines().collect();
+    assert_eq!(created_tokens.len(), regions.len(), "{printed}");
+    for (region, token) in regions.iter().zip(created_tokens) {
         newcomer.reader.write(&format!("{region}.token"), token);
         newcomer.start(&here(&agent).replace("eu-west", region));
     }

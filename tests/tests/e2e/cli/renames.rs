@@ -43,15 +43,15 @@ fn assert_monitors(up: &Up, kind: &str, name: &str, expected: &[&str]) {
 
 #[test]
 fn a_renamed_monitor_still_notifies_its_route() {
-    let (scene, target) = (Scene::start(), Target::start());
-    scene.watch("ledger", &target.url(), &[]);
+    let (fixture, target) = (Scene::start(), Target::start());
+    fixture.watch("ledger", &target.url(), &[]);
     run(
-        &scene.up,
+        &fixture.up,
         &format!("route add pager --monitor ledger --to {HOOK}"),
     );
-    run(&scene.up, "monitor edit ledger --rename books");
+    run(&fixture.up, "monitor edit ledger --rename books");
     target.behave(Behaviour::status(503));
-    scene.wait_for("incident.opened", "books");
+    fixture.wait_for("incident.opened", "books");
 }
 
 #[test]

@@ -7,14 +7,14 @@ use vigilmon_tests::up::{Options, REGIONS, Up};
 
 use crate::visit::{Visit, value};
 
-/// Is in every secret of these tests.
+/// A substring of every secret in these tests.
 const SECRET: &str = "hunter2";
 
 #[test]
 fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     let up = Up::start(&Options::new());
     let editor = Visit::begin(&up, "editor");
-    // Three bytes each in a form, and nearly as long as a specification may be.
+    // Close to the spec's size limit. Form encoding triples each of these bytes.
     let body = format!("\r\n{{\r\n{}}}", "ä&".repeat(7_900));
     let target = Target::start();
     let url = format!("{}?key={SECRET}1", target.url());
@@ -43,7 +43,7 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     assert_eq!(before["interval_seconds"], 120);
     assert_eq!(before["labels"], json!({ "team": "web" }));
 
-    // Sent back as it is, nothing changes: no version, no secret, no line end.
+    // Submitting the unedited form preserves the version, secrets and line endings.
     let form = format!("{page}/edit");
     let shown = editor.look(&form);
     assert_eq!(value(&shown, "http.url"), format!("{}?key=…", target.url()));
@@ -52,22 +52,22 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     assert_eq!(again.status, 303, "{}", again.body);
     assert_eq!(stored()["etag"], before["etag"]);
 
-    // A URL that fits nothing stored has to be typed again.
+    // A redacted URL that does not match the stored one must be entered again.
     let moved = format!("{}/y?key=…", target.url());
     let moved = [("http.url", moved.as_str())];
-    let refused = editor.send_form(&form, &shown, &moved);
-    assert_eq!(refused.status, 422);
+    let rejected = editor.send_form(&form, &shown, &moved);
+    assert_eq!(rejected.status, 422);
     assert!(
-        refused.body.contains("enter the value again"),
+        rejected.body.contains("enter the value again"),
         "{}",
-        refused.body
+        rejected.body
     );
 
     let duplicate = format!("{page}/duplicate");
     let copy = editor.look(&duplicate);
     assert_eq!(value(&copy, "name"), "shop copy");
 
-    // What one host was given goes to no other by an edit of the URL, whichever button is pressed.
+    // Changing the URL never sends stored credentials to another host, on save or on test.
     let other = Target::start();
     let url = other.url();
     for (path, filled) in [(form.as_str(), &shown), ("/new/monitor/keyword", &copy)] {
@@ -76,10 +76,14 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
                 .into_iter()
                 .chain(more)
                 .collect();
-            let refused = editor.send_form(path, filled, &typed);
-            assert_eq!(refused.status, 422, "{path}");
-            for wrong in ["http-header-wrong", "http-basic-wrong"] {
-                assert!(refused.body.contains(wrong), "{path}: {}", refused.body);
+            let rejected = editor.send_form(path, filled, &typed);
+            assert_eq!(rejected.status, 422, "{path}");
+            for error_id in ["http-header-wrong", "http-basic-wrong"] {
+                assert!(
+                    rejected.body.contains(error_id),
+                    "{path}: {}",
+                    rejected.body
+                );
             }
         }
     }
@@ -98,8 +102,8 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
         "/",
         "/alerts/routing?of=shop",
     ] {
-        for visit in [&editor, &viewer] {
-            let page = visit.look(path);
+        for session in [&editor, &viewer] {
+            let page = session.look(path);
             assert!(!page.body.contains(SECRET), "{path}: {}", page.body);
         }
     }
@@ -126,18 +130,20 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
     let editor = Visit::begin(&up, "editor");
     let new = "/new/monitor/keyword";
     let typed = [("name", "-"), ("http.url", "nowhere"), ("every", "soon")];
-    let refused = editor.send_form(new, &editor.look(new), &typed);
-    assert_eq!(refused.status, 422);
-    for wrong in ["name", "http-url", "every", "http-contains"] {
+    let rejected = editor.send_form(new, &editor.look(new), &typed);
+    assert_eq!(rejected.status, 422);
+    for invalid_field in ["name", "http-url", "every", "http-contains"] {
         assert!(
-            refused.body.contains(&format!("id=\"{wrong}-wrong\"")),
-            "{wrong}: {}",
-            refused.body
+            rejected
+                .body
+                .contains(&format!("id=\"{invalid_field}-wrong\"")),
+            "{invalid_field}: {}",
+            rejected.body
         );
     }
-    assert!(!refused.body.contains("--"), "a form has no flags");
+    assert!(!rejected.body.contains("--"), "a form has no flags");
     for (field, text) in typed {
-        assert_eq!(value(&refused, field), text);
+        assert_eq!(value(&rejected, field), text);
     }
 
     let target = Target::start();
@@ -147,22 +153,22 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
     let form = "/monitors/api/edit";
     let shown = editor.look(form);
     up.cli().ok(&["monitor", "edit", "api", "--every", "45s"]);
-    let late = editor.send_form(form, &shown, &[("quorum", "any")]);
-    assert_eq!(late.status, 409);
+    let stale = editor.send_form(form, &shown, &[("quorum", "any")]);
+    assert_eq!(stale.status, 409);
     for change in [
         "<span>45s</span> → <strong>30s</strong>",
         "<span>majority</span> → <strong>any</strong>",
     ] {
-        assert!(late.body.contains(change), "{change}: {}", late.body);
+        assert!(stale.body.contains(change), "{change}: {}", stale.body);
     }
-    assert_eq!(value(&late, "quorum"), "any", "what was typed stays");
-    assert_eq!(editor.send_form(form, &late, &[]).status, 303);
+    assert_eq!(value(&stale, "quorum"), "any", "what was typed stays");
+    assert_eq!(editor.send_form(form, &stale, &[]).status, 303);
     let stored = up.cli().json(&["monitor", "show", "api"]);
     assert_eq!(stored["interval_seconds"], 30);
     // An unreadable field is not compared as if it were empty.
     let typed = [("quorum", "any"), ("every", "soon")];
     assert_eq!(editor.send_form(form, &shown, &typed).status, 422);
-    // Too late with the same is no conflict.
+    // A stale form that matches the stored values is not a conflict.
     assert_eq!(
         editor.send_form(form, &shown, &[("quorum", "any")]).status,
         303
@@ -209,9 +215,12 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     let new = "/new/channel/webhook";
     let url = receiver.url(SECRET);
     let typed = [("name", "hook"), ("webhook.url", url.as_str())];
-    let made = editor.send_form(new, &editor.look(new), &typed);
-    assert_eq!(made.status, 200, "{}", made.body);
-    let (_, secret) = made.body.split_once("whsec_").expect("it shows the secret");
+    let created = editor.send_form(new, &editor.look(new), &typed);
+    assert_eq!(created.status, 200, "{}", created.body);
+    let (_, secret) = created
+        .body
+        .split_once("whsec_")
+        .expect("it shows the secret");
     let secret: String = secret
         .chars()
         .take_while(char::is_ascii_alphanumeric)
@@ -224,27 +233,30 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     let renamed = editor.send_form(&form, &shown, &[("name", "ops")]);
     assert_eq!(renamed.status, 303, "{}", renamed.body);
     let page = "/alerts/channels/ops";
-    let late = editor.send_form(&format!("{page}/edit"), &shown, &[("name", "on-call")]);
-    assert_eq!(late.status, 409);
+    let stale = editor.send_form(&format!("{page}/edit"), &shown, &[("name", "on-call")]);
+    assert_eq!(stale.status, 409);
     assert!(
-        late.body
+        stale
+            .body
             .contains("<span>ops</span> → <strong>on-call</strong>"),
         "{}",
-        late.body
+        stale.body
     );
 
     let route = editor.look("/new/route");
-    let refused = editor.send_form(
+    let rejected = editor.send_form(
         "/new/route",
         &route,
         &[("name", "all"), ("then.after", "soon"), ("then.to", "ops")],
     );
-    assert_eq!(refused.status, 422);
-    for wrong in ["to", "then"] {
+    assert_eq!(rejected.status, 422);
+    for invalid_field in ["to", "then"] {
         assert!(
-            refused.body.contains(&format!("id=\"{wrong}-wrong\"")),
+            rejected
+                .body
+                .contains(&format!("id=\"{invalid_field}-wrong\"")),
             "{}",
-            refused.body
+            rejected.body
         );
     }
     let id = up.cli().json(&["channel", "show", "ops"])["id"].clone();
@@ -257,9 +269,9 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     assert_eq!(saved.status, 303, "{}", saved.body);
 
     let remove = format!("{page}/remove");
-    let refused = editor.send(&remove, &[("sure", "yes")]);
-    assert_eq!(refused.status, 409);
-    assert!(refused.body.contains("route `all`"), "{}", refused.body);
+    let rejected = editor.send(&remove, &[("sure", "yes")]);
+    assert_eq!(rejected.status, 409);
+    assert!(rejected.body.contains("route `all`"), "{}", rejected.body);
     let viewer = Visit::begin(&up, "viewer");
     for path in [
         "/alerts/channels",
@@ -267,8 +279,8 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         "/alerts/channels/ops/edit",
         "/alerts/routing",
     ] {
-        for visit in [&editor, &viewer] {
-            let shown = visit.look(path).body;
+        for session in [&editor, &viewer] {
+            let shown = session.look(path).body;
             assert!(
                 !shown.contains(SECRET) && !shown.contains(&secret),
                 "{path}: {shown}"

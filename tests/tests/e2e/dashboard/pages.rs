@@ -8,9 +8,9 @@ use vigilmon_tests::wait;
 
 use crate::scene::SOON;
 
-/// The monitors of the demonstration.
+/// The demo's HTTP monitors.
 const MONITORS: [&str; 2] = ["demo-api", "demo-shop"];
-/// What only the page itself sends.
+/// The CSRF header that the demo page sends.
 const DEED: (&str, &str) = ("x-vigilmon-demo", "1");
 
 #[test]
@@ -27,8 +27,8 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     };
     wait::until_true("both monitors are up", SOON, || monitors_are("up"));
 
-    let stranger = ask(Method::POST, &up.url("/demo/break"), &[]).unwrap();
-    assert_eq!(stranger.status, 403, "another site's form breaks nothing");
+    let cross_site = ask(Method::POST, &up.url("/demo/break"), &[]).unwrap();
+    assert_eq!(cross_site.status, 403, "another site's form breaks nothing");
     assert_eq!(
         ask(Method::POST, &up.url("/demo/break"), &[DEED])
             .unwrap()
@@ -64,9 +64,9 @@ fn the_demo_job_keeps_pinging_while_the_site_is_broken_for_one_region() {
     let job = || state(&up)["heartbeats"][0].clone();
     wait::until_true("the job has pinged", SOON, || job()["status"] == "up");
     let broken = up.url("/demo/break?region=us-east");
-    let answer = ask(Method::POST, &broken, &[DEED]).unwrap();
-    assert_eq!(answer.status, 204);
-    // Longer together than it may be silent.
+    let response = ask(Method::POST, &broken, &[DEED]).unwrap();
+    assert_eq!(response.status, 204);
+    // Three pings take longer than the heartbeat's allowed time.
     for _ in 0..3 {
         let last = job()["last_ping_at"].clone();
         wait::until_true("it pings", SOON, || job()["last_ping_at"] != last);
@@ -117,28 +117,28 @@ fn live_updates_work_over_http_2() {
 }
 
 fn state(up: &Up) -> Value {
-    let answer = get(&up.url("/demo/state")).unwrap();
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    serde_json::from_str(&answer.body).unwrap()
+    let response = get(&up.url("/demo/state")).unwrap();
+    assert_eq!(response.status, 200, "{}", response.body);
+    serde_json::from_str(&response.body).unwrap()
 }
 
-/// The subjects in its inbox that begin so.
-fn subjects(up: &Up, begins: &str) -> Vec<String> {
+/// The subjects in the demo inbox that start with `prefix`.
+fn subjects(up: &Up, prefix: &str) -> Vec<String> {
     let inbox = state(up)["inbox"].as_array().unwrap().clone();
     let subjects = inbox
         .iter()
         .filter_map(|message| message["subject"].as_str());
     subjects
-        .filter(|subject| subject.starts_with(begins))
+        .filter(|subject| subject.starts_with(prefix))
         .map(str::to_owned)
         .collect()
 }
 
-/// How many of them are about one of its monitors.
-fn of_monitors(up: &Up, begins: &str) -> usize {
-    let subjects = subjects(up, begins).into_iter();
-    let about = |subject: &String| MONITORS.iter().any(|name| subject.contains(name));
-    subjects.filter(about).count()
+/// Counts the subjects that start with `prefix` and mention one of `MONITORS`.
+fn of_monitors(up: &Up, prefix: &str) -> usize {
+    let subjects = subjects(up, prefix).into_iter();
+    let mentions_monitor = |subject: &String| MONITORS.iter().any(|name| subject.contains(name));
+    subjects.filter(mentions_monitor).count()
 }
 
 #[test]
@@ -164,19 +164,19 @@ fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
     let by_token = || post_form("/sign-in", "token=vtk_guessed");
     let look_at_link = || get(&up.url("/sign-in/guessed")).unwrap();
     let by_link = || post_form("/sign-in/guessed", "");
-    let ways: [(&dyn Fn() -> Answer, u16); 3] =
+    let attempts: [(&dyn Fn() -> Answer, u16); 3] =
         [(&by_token, 422), (&look_at_link, 410), (&by_link, 410)];
-    for (way, failed) in ways {
+    for (way, failed) in attempts {
         assert_eq!(way().status, failed);
     }
-    // All ways count together.
-    for (way, failed) in ways {
-        let told = wait::until("the wait", SOON, || {
-            let answer = way();
-            assert!([failed, 429].contains(&answer.status), "{answer:?}");
-            (answer.status == 429).then_some(answer)
+    // All sign-in methods share one failure counter.
+    for (way, failed) in attempts {
+        let throttled = wait::until("the wait", SOON, || {
+            let response = way();
+            assert!([failed, 429].contains(&response.status), "{response:?}");
+            (response.status == 429).then_some(response)
         });
-        assert_eq!(told.headers["retry-after"], "6");
+        assert_eq!(throttled.headers["retry-after"], "6");
     }
     let token = up
         .cli()

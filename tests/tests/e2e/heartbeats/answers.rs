@@ -6,14 +6,14 @@ use vigilmon_tests::wait;
 use super::{Ward, asked, ping};
 use crate::scene::SOON;
 
-/// How wide lines are where no terminal says otherwise.
+/// The output width without a terminal.
 const COLUMNS: usize = 80;
 
-/// The fields and flags that a refusal names.
+/// Asserts the exit code, and returns the field or flag of each error.
 #[track_caller]
-fn named(refused: &Done, code: i32) -> Vec<&str> {
-    assert_eq!(refused.code, code, "{refused:#?}");
-    let errors = refused.err.lines();
+fn named(rejected: &Done, code: i32) -> Vec<&str> {
+    assert_eq!(rejected.code, code, "{rejected:#?}");
+    let errors = rejected.err.lines();
     let errors = errors.filter_map(|line| line.strip_prefix("error: "));
     errors
         .map(|error| error.split(':').next().unwrap())
@@ -22,8 +22,8 @@ fn named(refused: &Done, code: i32) -> Vec<&str> {
 
 #[test]
 fn client_and_server_flag_errors_are_reported_together() {
-    let ward = Ward::start();
-    let wrong = [
+    let fixture = Ward::start();
+    let invalid_flags = [
         "--grace",
         "900d",
         "--severity",
@@ -34,9 +34,9 @@ fn client_and_server_flag_errors_are_reported_together() {
         "nope",
     ];
     let add = ["heartbeat", "add", "bad/name", "--every", "0s"];
-    let refused = ward.cli.run(&[&add[..], &wrong].concat());
+    let rejected = fixture.cli.run(&[&add[..], &invalid_flags].concat());
     assert_eq!(
-        named(&refused, 1),
+        named(&rejected, 1),
         [
             "--severity",
             "--label",
@@ -45,17 +45,25 @@ fn client_and_server_flag_errors_are_reported_together() {
             "--grace",
             "--notify"
         ],
-        "{refused:#?}"
+        "{rejected:#?}"
     );
-    assert!(refused.err.contains("hint: use key=value"), "{refused:#?}");
-    assert!(ward.cli.rows(&["heartbeat", "list"]).is_empty());
+    assert!(
+        rejected.err.contains("hint: use key=value"),
+        "{rejected:#?}"
+    );
+    assert!(fixture.cli.rows(&["heartbeat", "list"]).is_empty());
 
-    ward.add("job", &["--cron", "0 2 * * *"]);
+    fixture.add("job", &["--cron", "0 2 * * *"]);
     let edit = ["heartbeat", "edit", "job", "--rename", "a/b"];
-    let edit = [&edit[..], &["--cron", "every day", "--tz", ""], &wrong].concat();
-    let refused = ward.cli.run(&edit);
+    let edit = [
+        &edit[..],
+        &["--cron", "every day", "--tz", ""],
+        &invalid_flags,
+    ]
+    .concat();
+    let rejected = fixture.cli.run(&edit);
     assert_eq!(
-        named(&refused, 1),
+        named(&rejected, 1),
         [
             "--tz",
             "--severity",
@@ -65,11 +73,11 @@ fn client_and_server_flag_errors_are_reported_together() {
             "--grace",
             "--notify"
         ],
-        "{refused:#?}"
+        "{rejected:#?}"
     );
-    let zone = ward.cli.run(&["heartbeat", "edit", "job", "--tz", ""]);
+    let zone = fixture.cli.run(&["heartbeat", "edit", "job", "--tz", ""]);
     assert_eq!(named(&zone, 2), ["--tz"], "{zone:#?}");
-    assert_eq!(ward.show("job")["cron"], "0 2 * * *");
+    assert_eq!(fixture.show("job")["cron"], "0 2 * * *");
 
     let add = ["monitor", "add", "bad/name", "--http", "x", "--header", "a"];
     let add = [
@@ -77,38 +85,38 @@ fn client_and_server_flag_errors_are_reported_together() {
         &["--label", "bad", "--label", "worse", "--every", "0s"],
     ]
     .concat();
-    let refused = ward.cli.run(&add);
-    let names = named(&refused, 1);
+    let rejected = fixture.cli.run(&add);
+    let names = named(&rejected, 1);
     for name in ["--label", "--header", "name", "--every"] {
-        assert!(names.contains(&name), "{name}: {refused:#?}");
+        assert!(names.contains(&name), "{name}: {rejected:#?}");
     }
 }
 
 #[test]
 fn the_incident_list_shows_subject_and_reason_in_80_columns() {
-    let ward = Ward::start();
-    let missed = ward.add("reports_of_the_day", &["--every", "1s"]);
-    let failed = ward.add("nightly_cleanup", &["--every", "1h"]);
-    let overrun = ward.add("db backup", &["--every", "1h", "--max-run", "1s"]);
+    let fixture = Ward::start();
+    let missed = fixture.add("reports_of_the_day", &["--every", "1s"]);
+    let failed = fixture.add("nightly_cleanup", &["--every", "1h"]);
+    let overrun = fixture.add("db backup", &["--every", "1h", "--max-run", "1s"]);
     ping(&missed);
     assert_eq!(asked(&format!("{failed}/3")).status, 200);
     assert_eq!(asked(&format!("{overrun}/start")).status, 200);
     for name in ["reports_of_the_day", "nightly_cleanup", "db backup"] {
-        ward.wait_for("incident.opened", name);
+        fixture.wait_for("incident.opened", name);
     }
-    let list = ward.cli.ok(&["incident", "list"]);
-    for said in [
+    let list = fixture.cli.ok(&["incident", "list"]);
+    for expected in [
         "MISSED reports_of_the_day",
         "FAILED nightly_cleanup",
         "OVERRUN db backup",
     ] {
-        let line = list.lines().find(|line| line.contains(said));
-        let line = line.unwrap_or_else(|| panic!("{said}: {list}"));
+        let line = list.lines().find(|line| line.contains(expected));
+        let line = line.unwrap_or_else(|| panic!("{expected}: {list}"));
         assert!(line.chars().count() <= COLUMNS, "{list}");
         let id = line.split_whitespace().next().unwrap();
         assert!(id.len() >= 8 && id.len() < 36, "{list}");
-        let shown = ward.cli.ok(&["incident", "show", id]);
-        let name = said.split_once(' ').unwrap().1;
+        let shown = fixture.cli.ok(&["incident", "show", id]);
+        let name = expected.split_once(' ').unwrap().1;
         assert!(shown.starts_with(&format!("{name}: ")), "{id}: {shown}");
     }
     assert!(list.contains("exit code 3"), "{list}");
@@ -116,14 +124,14 @@ fn the_incident_list_shows_subject_and_reason_in_80_columns() {
 
 #[test]
 fn the_list_shows_due_times_and_overdue_pings() {
-    let ward = Ward::start();
-    let quick = ward.add("quick", &["--every", "10s"]);
-    let missed = ward.add("missed", &["--every", "1s"]);
-    ward.add("new", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let quick = fixture.add("quick", &["--every", "10s"]);
+    let missed = fixture.add("missed", &["--every", "1s"]);
+    fixture.add("new", &["--every", "1h"]);
     ping(&missed);
-    ward.wait_for("incident.opened", "missed");
+    fixture.wait_for("incident.opened", "missed");
     ping(&quick);
-    let list = ward.cli.ok(&["heartbeat", "list"]);
+    let list = fixture.cli.ok(&["heartbeat", "list"]);
     let next = |name: &str| {
         let line = list.lines().find(|line| line.starts_with(name));
         line.unwrap_or_else(|| panic!("{list}")).to_owned()
@@ -137,7 +145,7 @@ fn the_list_shows_due_times_and_overdue_pings() {
     let first = left(&next("quick")).unwrap_or_else(|| panic!("{list}"));
     assert!(first <= 10, "{list}");
     wait::until_a_command_says("its time comes nearer, or is over", SOON, || {
-        let list = ward.cli.ok(&["heartbeat", "list"]);
+        let list = fixture.cli.ok(&["heartbeat", "list"]);
         let mut lines = list.lines();
         let quick = lines.find(|line| line.starts_with("quick")).unwrap();
         left(quick).map_or(quick.ends_with("s overdue"), |now| now < first)
@@ -146,8 +154,8 @@ fn the_list_shows_due_times_and_overdue_pings() {
 
 #[test]
 fn an_invalid_argument_is_a_usage_error_with_a_hint() {
-    let ward = Ward::start();
-    ward.add("job", &["--every", "1h"]);
+    let fixture = Ward::start();
+    fixture.add("job", &["--every", "1h"]);
     let show = ["heartbeat", "show", "job"];
     for (more, hint) in [
         (&["--snippets=nope"][..], "use one of: shell, "),
@@ -155,11 +163,11 @@ fn an_invalid_argument_is_a_usage_error_with_a_hint() {
         (&["at", "night"], "--help"),
         (&["night"], "put quotes around"),
     ] {
-        let refused = ward.cli.run(&[&show[..], more].concat());
-        assert_eq!(refused.code, 2, "{refused:#?}");
-        assert!(refused.err.contains(hint), "{refused:#?}");
+        let rejected = fixture.cli.run(&[&show[..], more].concat());
+        assert_eq!(rejected.code, 2, "{rejected:#?}");
+        assert!(rejected.err.contains(hint), "{rejected:#?}");
     }
-    let unknown = ward.cli.run(&["heartbeat", "list", "--nope"]);
+    let unknown = fixture.cli.run(&["heartbeat", "list", "--nope"]);
     assert_eq!(unknown.code, 2, "{unknown:#?}");
     let usage = "Usage: vigilmon heartbeat list";
     assert!(unknown.err.contains(usage), "{unknown:#?}");

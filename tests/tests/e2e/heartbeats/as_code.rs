@@ -20,19 +20,19 @@ heartbeats:
 
 #[test]
 fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
-    let ward = Ward::start();
-    let file = ward.up.folder().join("heartbeats.yaml");
+    let fixture = Ward::start();
+    let file = fixture.up.folder().join("heartbeats.yaml");
     fs::write(&file, FILE).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];
-    let planned = ward.cli.ok(&apply);
+    let planned = fixture.cli.ok(&apply);
     for line in ["+ heartbeat nightly_cleanup", "+ heartbeat reports"] {
         assert!(planned.lines().any(|planned| planned == line), "{planned}");
     }
-    assert_eq!(ward.cli.ok(&apply).trim(), "no changes");
-    let url = ward.show("nightly_cleanup")["ping_url"].clone();
+    assert_eq!(fixture.cli.ok(&apply).trim(), "no changes");
+    let url = fixture.show("nightly_cleanup")["ping_url"].clone();
     let url = url.as_str().expect("an editor is shown it");
     ping(url);
-    let reports = ward.show("reports");
+    let reports = fixture.show("reports");
     assert_eq!(reports["cron"], "0 6 * * mon-fri");
     assert_eq!(reports["time_zone"], "Europe/Berlin");
     assert_eq!(reports["grace_seconds"], 1200);
@@ -40,26 +40,26 @@ fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
     assert_eq!(reports["severity"], "warning");
     assert_eq!(reports["labels"]["team"], "data");
 
-    let exported = ward.cli.ok(&["export"]);
+    let exported = fixture.cli.ok(&["export"]);
     assert!(exported.contains("name: nightly_cleanup"), "{exported}");
-    let again = ward.up.folder().join("exported.yaml");
+    let again = fixture.up.folder().join("exported.yaml");
     fs::write(&again, &exported).unwrap();
     let apply = ["apply", "-f", again.to_str().unwrap()];
-    assert_eq!(ward.cli.ok(&apply).trim(), "no changes", "{exported}");
+    assert_eq!(fixture.cli.ok(&apply).trim(), "no changes", "{exported}");
 
     let edited = FILE.replace("25h", "26h");
     fs::write(&file, edited).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];
-    let planned = ward.cli.ok(&apply);
+    let planned = fixture.cli.ok(&apply);
     assert!(planned.contains("~ heartbeat nightly_cleanup"), "{planned}");
     ping(url);
-    let shown = ward.show("nightly_cleanup");
+    let shown = fixture.show("nightly_cleanup");
     assert_eq!(
         (&shown["every_seconds"], &shown["pings"]),
         (&93_600.into(), &2.into())
     );
     let taken = "monitors: [{name: reports, http: {url: 'http://127.0.0.1:9/'}}]\n";
     fs::write(&file, taken).unwrap();
-    let refused = ward.cli.run(&apply);
-    assert_eq!(refused.code, 1, "one name space: {refused:#?}");
+    let rejected = fixture.cli.run(&apply);
+    assert_eq!(rejected.code, 1, "one name space: {rejected:#?}");
 }

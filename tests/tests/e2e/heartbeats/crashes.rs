@@ -14,28 +14,28 @@ use vigilmon_tests::wait;
 use super::{Ward, pass, ping, pings, time};
 use crate::scene::SOON;
 
-/// Jobs that ping at once.
+/// The number of jobs that ping concurrently.
 const JOBS: usize = 24;
-/// How often pings of each are expected: longer than all rest while two commands look at each job,
-/// and shorter than the whole load.
+/// The heartbeat interval: longer than the pause in which the test inspects all jobs, and shorter
+/// than the whole load.
 const EVERY: Duration = Duration::from_secs(30);
-/// Between two pings of a job: fewer of each in a second than are stored one by one.
+/// The delay between a job's pings. Keeps the rate below the coalescing threshold.
 const PACE: Duration = Duration::from_millis(14);
-/// So often it is killed.
+/// The number of times that the coordinator is killed.
 const KILLS: usize = 4;
-/// Pings of a heartbeat that are kept.
+/// The number of pings that a heartbeat retains.
 const KEPT: usize = 100;
 
 #[test]
 fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
-    let mut ward = Ward::start();
+    let mut fixture = Ward::start();
     let name = |job: usize| format!("job-{job:02}");
     let every = format!("{}s", EVERY.as_secs());
     let urls: Vec<String> = (0..JOBS)
-        .map(|job| ward.add(&name(job), &["--every", &every]))
+        .map(|job| fixture.add(&name(job), &["--every", &every]))
         .collect();
     let crowd = Crowd::start(&urls, PACE);
-    let begun = Instant::now();
+    let started = Instant::now();
     for kill in 1..=KILLS {
         let before = crowd.answered();
         let load = JOBS * 10;
@@ -43,49 +43,49 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
             crowd.answered() >= before + load
         });
         pass(Instant::now(), moment());
-        ward.up.process().kill();
-        let quiet = crowd.pause();
-        ward.up.start_again(&Options::coordinator());
+        fixture.up.process().kill();
+        let paused = crowd.pause();
+        fixture.up.start_again(&Options::coordinator());
         for (job, seen) in crowd.seen().iter().enumerate() {
-            let shown = ward.show(&name(job));
-            all_are_there(&ward, &shown, seen);
+            let shown = fixture.show(&name(job));
+            all_are_there(&fixture, &shown, seen);
             assert_eq!(shown["status"], "up", "kill {kill}: {shown:#}");
         }
-        drop(quiet);
+        drop(paused);
     }
     wait::until_true("it lasts longer than the interval", EVERY + SOON, || {
-        begun.elapsed() > EVERY
+        started.elapsed() > EVERY
     });
     let before = crowd.answered();
     wait::until_true("all still ping", SOON, || {
         crowd.answered() >= before + 10 * JOBS
     });
     drop(crowd);
-    assert_eq!(ward.receiver.messages(crate::scene::HOOK).len(), 0);
-    let incidents = ward.cli.rows(&["incident", "list"]);
+    assert_eq!(fixture.receiver.messages(crate::scene::HOOK).len(), 0);
+    let incidents = fixture.cli.rows(&["incident", "list"]);
     assert!(incidents.is_empty(), "{incidents:#?}");
 }
 
-/// A moment that no two runs share.
+/// A delay below 200 ms that varies between runs.
 fn moment() -> Duration {
     let clock = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     Duration::from_millis(u64::from(clock.unwrap().subsec_micros() % 200))
 }
 
-/// Of the pings that were answered those among its last are kept, and no fewer were stored than were
-/// answered, no more than were sent.
+/// Asserts that the retained history lacks no acknowledged ping, and that the stored count is
+/// between the acknowledged and sent counts.
 #[track_caller]
-fn all_are_there(ward: &Ward, shown: &Value, seen: &Seen) {
+fn all_are_there(fixture: &Ward, shown: &Value, seen: &Seen) {
     let number = |ping: &Value| ping["rid"].as_str().unwrap().parse::<u64>().unwrap();
-    let rows = ward
+    let rows = fixture
         .cli
         .rows(&["heartbeat", "pings", shown["name"].as_str().unwrap()]);
     let kept: BTreeSet<u64> = rows.iter().map(number).collect();
     let stored = shown["pings"].as_u64().unwrap();
-    let answered = seen.answered.len() as u64;
+    let acknowledged = seen.answered.len() as u64;
     assert!(
-        (answered..=seen.sent).contains(&stored),
-        "{stored} are stored, {answered} were answered, {} were sent: {shown:#}",
+        (acknowledged..=seen.sent).contains(&stored),
+        "{stored} are stored, {acknowledged} were answered, {} were sent: {shown:#}",
         seen.sent
     );
     let oldest = match kept.len() < KEPT {
@@ -98,7 +98,8 @@ fn all_are_there(ward: &Ward, shown: &Value, seen: &Seen) {
     assert!(seen.refused.is_empty(), "{:?}", seen.refused);
 }
 
-/// One test for each named point that a ping passes on its way, and whether it is stored by then.
+/// Defines a test for each fault point on the ping path. The boolean is whether the ping is stored
+/// at that point.
 macro_rules! pinged_at {
     ($($name:ident: $point:literal $is_stored:literal,)*) => {$(
         #[test]
@@ -115,26 +116,26 @@ pinged_at! {
 }
 
 fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
-    let mut ward = Ward::start_with(|options, folder| {
+    let mut fixture = Ward::start_with(|options, folder| {
         let armed = folder.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
-    let url = ward.add("job", &["--every", "1h"]);
+    let url = fixture.add("job", &["--every", "1h"]);
     ping(&format!("{url}?rid=answered"));
-    fs::write(ward.up.folder().join("armed"), "").unwrap();
+    fs::write(fixture.up.folder().join("armed"), "").unwrap();
     let lost = background::get(&format!("{url}?rid=unanswered"));
     assert!(lost.is_none(), "nothing is said of what is not settled");
-    assert!(!ward.up.process().wait(SOON).success());
-    ward.up.start_again(&Options::coordinator());
-    let shown = ward.show("job");
-    let there = pings(&shown);
-    assert_eq!(there.len(), 1 + usize::from(is_stored), "{shown:#}");
-    assert_eq!(there.last().unwrap()["rid"], "answered");
+    assert!(!fixture.up.process().wait(SOON).success());
+    fixture.up.start_again(&Options::coordinator());
+    let shown = fixture.show("job");
+    let stored = pings(&shown);
+    assert_eq!(stored.len(), 1 + usize::from(is_stored), "{shown:#}");
+    assert_eq!(stored.last().unwrap()["rid"], "answered");
     ping(&format!("{url}?rid=again"));
-    assert_eq!(pings(&ward.show("job"))[0]["rid"], "again");
+    assert_eq!(pings(&fixture.show("job"))[0]["rid"], "again");
 }
 
-/// One test for each named point between a missing ping and its message.
+/// Defines a test for each fault point between a missed ping and its notification.
 macro_rules! missed_at {
     ($($name:ident: $point:literal,)*) => {$(
         #[test]
@@ -151,25 +152,25 @@ missed_at! {
 }
 
 fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
-    // Longer than the ping and the look behind it, since what commits the ping may not be hit.
+    // Long enough to ping and arm the fault first. The fault must not hit the ping's own commit.
     let every = Duration::from_secs(5);
-    let mut ward = Ward::start_with(|options, folder| {
+    let mut fixture = Ward::start_with(|options, folder| {
         let armed = folder.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
-    let url = ward.add("job", &["--every", "5s"]);
+    let url = fixture.add("job", &["--every", "5s"]);
     ping(&url);
-    let last = time(&ward.show("job"), "last_ping_at");
-    fs::write(ward.up.folder().join("armed"), "").unwrap();
-    assert!(!ward.up.process().wait(SOON).success());
+    let last = time(&fixture.show("job"), "last_ping_at");
+    fs::write(fixture.up.folder().join("armed"), "").unwrap();
+    assert!(!fixture.up.process().wait(SOON).success());
 
-    ward.up.start_again(&Options::coordinator());
-    let opened = ward.wait_for("incident.opened", "job");
+    fixture.up.start_again(&Options::coordinator());
+    let opened = fixture.wait_for("incident.opened", "job");
     let started = time(&opened.body["data"]["incident"], "started_at");
     assert!(started.since(last) >= every, "{started:?} {last:?}");
     pass(opened.at, every / 2);
-    assert_eq!(ward.told("job"), ["incident.opened"]);
+    assert_eq!(fixture.told("job"), ["incident.opened"]);
     ping(&url);
-    let resolved = ward.wait_for("incident.resolved", "job");
+    let resolved = fixture.wait_for("incident.resolved", "job");
     assert_eq!(resolved.incident(), opened.incident());
 }

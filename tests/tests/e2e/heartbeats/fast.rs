@@ -12,46 +12,46 @@ use vigilmon_tests::wait;
 use super::{Ward, pings};
 use crate::scene::SOON;
 
-/// Clients that ping at once, as fast as they are answered.
+/// The number of clients that ping concurrently, without a delay.
 const CLIENTS: usize = 24;
-/// So many are answered before it is looked at what was stored.
+/// The number of acknowledged pings to wait for before inspecting the history.
 const ENOUGH: usize = 5000;
-/// Rows of a second at most: those of one ping each, one for each kind that is shared, and of each
-/// run that may be open its end and a new beginning.
+/// The maximum rows per second: individual pings, one coalesced row per signal type, and an end and
+/// a new start for each open run.
 const ROWS_A_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
 
 #[test]
 fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
-    let mut ward = Ward::start();
-    let url = ward.add("busy", &["--every", "1h", "--max-run", "30m"]);
-    let says = ["", "/start", "/0", "/log"];
-    let urls: Vec<String> = says.map(|what| format!("{url}{what}")).into();
+    let mut fixture = Ward::start();
+    let url = fixture.add("busy", &["--every", "1h", "--max-run", "30m"]);
+    let suffixes = ["", "/start", "/0", "/log"];
+    let urls: Vec<String> = suffixes.map(|suffix| format!("{url}{suffix}")).into();
     let urls: Vec<String> = urls.into_iter().cycle().take(CLIENTS).collect();
-    let begun = Instant::now();
+    let started = Instant::now();
     let crowd = Crowd::start(&urls, Duration::ZERO);
     wait::until_true("many are answered", SOON, || crowd.answered() >= ENOUGH);
     wait::until_a_command_says("the newest rows are shared", SOON, || {
-        let rows = pings(&ward.show("busy"));
+        let rows = pings(&fixture.show("busy"));
         rows.iter().any(|row| row["count"].as_u64() > Some(1))
     });
-    let _quiet = crowd.pause();
-    let answered = u64::try_from(crowd.answered()).unwrap();
-    // The first and the last second may be parts.
-    let bound = (begun.elapsed().as_secs() + 2) * ROWS_A_SECOND;
-    let before = ward.show("busy");
-    assert_eq!(before["pings"], answered, "{before:#}");
+    let _paused = crowd.pause();
+    let acknowledged = u64::try_from(crowd.answered()).unwrap();
+    // The first and last seconds may be partial.
+    let max_rows = (started.elapsed().as_secs() + 2) * ROWS_A_SECOND;
+    let before = fixture.show("busy");
+    assert_eq!(before["pings"], acknowledged, "{before:#}");
     let rows = pings(&before);
     let newest = rows[0]["number"].as_u64().unwrap();
-    assert!(newest <= bound, "{newest} rows of {answered} pings");
-    let metrics = metrics(&ward);
+    assert!(newest <= max_rows, "{newest} rows of {acknowledged} pings");
+    let metrics = metrics(&fixture);
     let counted = |result| counted(&metrics, result);
-    assert_eq!(counted("accepted") + counted("thinned"), answered);
-    assert!(counted("accepted") <= bound);
+    assert_eq!(counted("accepted") + counted("thinned"), acknowledged);
+    assert!(counted("accepted") <= max_rows);
     assert!(counted("thinned") > 0, "they came fast enough");
 
-    ward.up.process().kill();
-    ward.up.start_again(&Options::coordinator());
-    let after = ward.show("busy");
+    fixture.up.process().kill();
+    fixture.up.start_again(&Options::coordinator());
+    let after = fixture.show("busy");
     for field in [
         "pings",
         "status",
@@ -65,22 +65,22 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     ] {
         assert_eq!(after[field], before[field], "{field}");
     }
-    assert_eq!(ward.receiver.messages(crate::scene::HOOK).len(), 0);
+    assert_eq!(fixture.receiver.messages(crate::scene::HOOK).len(), 0);
 }
 
-/// What the coordinator counts.
+/// Scrapes `/metrics`.
 #[track_caller]
-fn metrics(ward: &Ward) -> String {
+fn metrics(fixture: &Ward) -> String {
     let add = ["token", "add", "--role", "viewer", "--label", "metrics"];
-    let token = ward.cli.ok(&add);
+    let token = fixture.cli.ok(&add);
     let bearer = format!("Bearer {}", token.trim());
     let headers = [("authorization", &*bearer)];
-    let answer = background::ask(Method::GET, &ward.up.url("/metrics"), &headers).unwrap();
-    assert_eq!(answer.status, 200, "{answer:?}");
-    answer.body
+    let response = background::ask(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
+    assert_eq!(response.status, 200, "{response:?}");
+    response.body
 }
 
-/// Of how many pings this became.
+/// The value of the ping counter with this `result` label.
 #[track_caller]
 fn counted(text: &str, result: &str) -> u64 {
     let name = format!("vigilmon_heartbeat_pings_total{{result=\"{result}\"}} ");

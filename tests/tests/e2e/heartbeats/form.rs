@@ -5,7 +5,7 @@ use vigilmon_tests::background::Answer;
 use super::Ward;
 use crate::visit::Visit;
 
-/// What the form of a heartbeat would send as it is filled now, with `typed` in place of the same.
+/// The edit form's fields for the heartbeat `job`, with the overrides in `typed`.
 fn filled<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
     let stored = [
         ("version", version),
@@ -22,24 +22,24 @@ fn filled<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &
     kept.chain(typed.iter().copied()).collect()
 }
 
-/// The value of the form's field of this name.
+/// The value of a form field.
 fn value<'a>(page: &'a Answer, field: &str) -> &'a str {
-    let begin = format!("name=\"{field}\" value=\"");
+    let prefix = format!("name=\"{field}\" value=\"");
     let (_, rest) = page
         .body
-        .split_once(&begin)
+        .split_once(&prefix)
         .expect("the form has the field");
     rest.split('"').next().unwrap()
 }
 
 #[test]
 fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
-    let ward = Ward::start();
-    ward.add("job", &["--every", "25h"]);
-    let page = ward.show("job")["id"].as_str().unwrap().to_owned();
+    let fixture = Ward::start();
+    fixture.add("job", &["--every", "25h"]);
+    let page = fixture.show("job")["id"].as_str().unwrap().to_owned();
     let page = format!("/heartbeats/{page}");
     let form = format!("{page}/edit");
-    let editor = Visit::begin(&ward.up, "editor");
+    let editor = Visit::begin(&fixture.up, "editor");
     assert!(
         editor
             .look(&page)
@@ -74,8 +74,8 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     );
     assert_eq!(saved.status, 303, "{}", saved.body);
     assert_eq!(saved.headers["location"], page.as_str());
-    let stored = ward.show("nightly");
-    for (field, wanted) in [
+    let stored = fixture.show("nightly");
+    for (field, expected) in [
         ("cron", "30 2 * * 1-5".into()),
         ("time_zone", "Europe/Berlin".into()),
         ("grace_seconds", 1200.into()),
@@ -86,9 +86,9 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
         ("labels", serde_json::json!({ "team": "data", "tier": "1" })),
         ("notify", serde_json::json!([crate::scene::HOOK])),
     ] {
-        assert_eq!(stored[field], wanted, "{field}");
+        assert_eq!(stored[field], expected, "{field}");
     }
-    let rows = ward.cli.rows(&["audit"]);
+    let rows = fixture.cli.rows(&["audit"]);
     let edits: Vec<_> = rows
         .iter()
         .filter(|row| row["action"] == "heartbeat.update")
@@ -96,19 +96,19 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     assert_eq!(edits.len(), 1);
     assert_eq!(edits[0]["actor"], "editor");
 
-    // A URL that still counts ends with the present one only where that is said.
+    // Revoking a previous URL that is still valid requires confirmation.
     let rotate = format!("{page}/rotate");
     assert_eq!(editor.send(&rotate, &[("overlap", "1h")]).status, 303);
     let end = [("overlap", "0"), ("sure", "yes")];
     assert_eq!(editor.send(&rotate, &end[..1]).status, 422);
     assert_eq!(editor.send(&rotate, &end).status, 303);
 
-    // What is emptied is the default again, and a list that nothing stands in is empty.
+    // An empty field resets its setting to the default, or clears its list.
     let shown = editor.look(&form);
     let version = value(&shown, "version");
     let saved = editor.send(&form, &filled(version, &[]));
     assert_eq!(saved.status, 303, "{}", saved.body);
-    let stored = ward.show("job");
+    let stored = fixture.show("job");
     assert_eq!(stored["every_seconds"], 90_000);
     assert_eq!(stored["grace_seconds"], 0);
     assert_eq!(stored["max_run_seconds"], serde_json::Value::Null);
@@ -118,24 +118,24 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
 
 #[test]
 fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
-    let ward = Ward::start();
-    ward.add("job", &["--every", "25h"]);
-    ward.add("other", &["--every", "1h"]);
-    let editor = Visit::begin(&ward.up, "editor");
+    let fixture = Ward::start();
+    fixture.add("job", &["--every", "25h"]);
+    fixture.add("other", &["--every", "1h"]);
+    let editor = Visit::begin(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.look(form);
     let version = value(&shown, "version");
     let typed = [("name", "other"), ("every", "often"), ("labels", "team")];
-    let refused = editor.send(form, &filled(version, &typed));
-    assert_eq!(refused.status, 422);
+    let rejected = editor.send(form, &filled(version, &typed));
+    assert_eq!(rejected.status, 422);
     assert_eq!(
-        (value(&refused, "name"), value(&refused, "every")),
+        (value(&rejected, "name"), value(&rejected, "every")),
         ("other", "often")
     );
-    assert_eq!(value(&refused, "version"), version);
-    assert!(refused.body.contains(">team</textarea>"));
-    for wrong in ["every-wrong", "labels-wrong"] {
-        assert!(refused.body.contains(wrong), "{}", refused.body);
+    assert_eq!(value(&rejected, "version"), version);
+    assert!(rejected.body.contains(">team</textarea>"));
+    for error_id in ["every-wrong", "labels-wrong"] {
+        assert!(rejected.body.contains(error_id), "{}", rejected.body);
     }
     let taken = editor.send(form, &filled(version, &[("name", "other")]));
     assert_eq!(taken.status, 422);
@@ -145,31 +145,31 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
             .contains("heartbeat `other` already exists; choose another name")
     );
     // No such channel.
-    let nobody = ("notify", "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58");
-    let refused = editor.send(form, &filled(version, &[nobody]));
-    assert_eq!(refused.status, 422);
-    assert!(refused.body.contains("notify-wrong"), "{}", refused.body);
-    assert_eq!(ward.show("job")["etag"], version, "nothing was saved");
+    let unknown_channel = ("notify", "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58");
+    let rejected = editor.send(form, &filled(version, &[unknown_channel]));
+    assert_eq!(rejected.status, 422);
+    assert!(rejected.body.contains("notify-wrong"), "{}", rejected.body);
+    assert_eq!(fixture.show("job")["etag"], version, "nothing was saved");
 
-    let viewer = Visit::begin(&ward.up, "viewer");
+    let viewer = Visit::begin(&fixture.up, "viewer");
     assert_eq!(viewer.look(form).status, 403);
-    let refused = viewer.send(form, &filled(version, &[("every", "1h")]));
-    assert_eq!(refused.status, 403);
-    let stranger = Visit::stranger(&ward.up);
-    assert_eq!(stranger.send(form, &filled(version, &[])).status, 401);
+    let rejected = viewer.send(form, &filled(version, &[("every", "1h")]));
+    assert_eq!(rejected.status, 403);
+    let anonymous = Visit::stranger(&fixture.up);
+    assert_eq!(anonymous.send(form, &filled(version, &[])).status, 401);
     assert_eq!(editor.look("/heartbeats/nobody/edit").status, 404);
-    assert_eq!(ward.show("job")["etag"], version);
+    assert_eq!(fixture.show("job")["etag"], version);
 }
 
 #[test]
 fn a_conflicting_edit_shows_what_it_would_overwrite() {
-    let ward = Ward::start();
-    ward.add("job", &["--every", "25h"]);
-    let editor = Visit::begin(&ward.up, "editor");
+    let fixture = Ward::start();
+    fixture.add("job", &["--every", "25h"]);
+    let editor = Visit::begin(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
     let shown = editor.look(form);
     let version = value(&shown, "version");
-    ward.cli.ok(&[
+    fixture.cli.ok(&[
         "heartbeat",
         "edit",
         "job",
@@ -180,25 +180,25 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
     ]);
 
     let typed = filled(version, &[("every", "27h")]);
-    let late = editor.send(form, &typed);
-    assert_eq!(late.status, 409);
-    assert!(late.body.contains("someone else changed these settings"));
+    let stale = editor.send(form, &typed);
+    assert_eq!(stale.status, 409);
+    assert!(stale.body.contains("someone else changed these settings"));
     for change in [
         "<span>26h</span> → <strong>27h</strong>",
         "<span>5m</span> → <strong>0s</strong>",
     ] {
-        assert!(late.body.contains(change), "{}", late.body);
+        assert!(stale.body.contains(change), "{}", stale.body);
     }
-    assert_eq!(value(&late, "every"), "27h", "what was typed stays");
+    assert_eq!(value(&stale, "every"), "27h", "what was typed stays");
     assert_eq!(
-        ward.show("job")["every_seconds"],
+        fixture.show("job")["every_seconds"],
         26 * 3600,
         "and nothing was saved"
     );
 
-    let again = filled(value(&late, "version"), &[("every", "27h")]);
+    let again = filled(value(&stale, "version"), &[("every", "27h")]);
     assert_eq!(editor.send(form, &again).status, 303);
-    assert_eq!(ward.show("job")["every_seconds"], 27 * 3600);
-    // Too late with the same is no conflict.
+    assert_eq!(fixture.show("job")["every_seconds"], 27 * 3600);
+    // A stale form that matches the stored values is not a conflict.
     assert_eq!(editor.send(form, &typed).status, 303);
 }

@@ -18,7 +18,7 @@ use crate::scene::{ALERT_WITHIN, SOON, Scene};
 /// How often a ping is expected.
 const EVERY: Duration = Duration::from_secs(8);
 
-/// An application with its job, all channels that people read, and a webhook.
+/// An application with a scheduled job, and email, Slack, Discord and webhook channels.
 struct Night {
     scene: Scene,
     slack: Slack,
@@ -28,7 +28,7 @@ struct Night {
 }
 
 impl Night {
-    /// Starts everything; `path` is how the tutorial writes the ping URL's.
+    /// Starts all components. `path` is the ping URL's path prefix in the tutorial.
     fn start(name: &'static str, path: &str, start: fn(&str) -> Application) -> Self {
         let scene = Scene::with_email();
         let (slack, discord) = (Slack::start(), Discord::start());
@@ -38,15 +38,15 @@ impl Night {
         let url = cli.ok(&["heartbeat", "add", name, "--every", "8s"]);
         let url = url.trim().replace("/ping/", path);
         let application = start(&url);
-        let night = Self {
+        let fixture = Self {
             scene,
             slack,
             discord,
             application,
             name,
         };
-        night.it_pings();
-        night
+        fixture.it_pings();
+        fixture
     }
 
     fn pinged(&self) -> u64 {
@@ -54,7 +54,7 @@ impl Night {
         shown["pings"].as_u64().unwrap()
     }
 
-    /// Waits for some pings.
+    /// Waits for three more pings.
     #[track_caller]
     fn it_pings(&self) {
         let before = self.pinged();
@@ -62,26 +62,27 @@ impl Night {
         wait::until_a_command_says(&what, SOON, || self.pinged() >= before + 3);
     }
 
-    /// The number of messages about it, of each kind, that mail, Slack and Discord have taken.
+    /// The number of notifications with this title that email, Slack and Discord accepted.
     fn people_heard(&self, title: &str) -> [usize; 3] {
         let mailed = self.scene.mailed(title).len();
         let posts = self.slack.posts().into_iter();
         let slack = posts.filter(|post| post.status == 200 && post.text().contains(title));
         let posts = self.discord.posts().into_iter();
-        // Names are escaped there: an underscore is no emphasis.
+        // Underscores are escaped for Discord's Markdown.
         let discord = posts
             .filter(|post| post.status < 300 && post.title().replace('\\', "").contains(title));
         [mailed, slack.count(), discord.count()]
     }
 
-    /// The job does so; its end is told once.
+    /// Breaks the job and asserts that each channel is notified once. `times` counts the outages,
+    /// including this one.
     #[track_caller]
-    fn goes_silent(&self, manner: Manner, times: usize) {
-        let ill = Instant::now();
-        self.application.job(manner);
+    fn goes_silent(&self, behavior: Manner, times: usize) {
+        let broken_at = Instant::now();
+        self.application.job(behavior);
         let opened = self.told(times * 2 - 1);
         assert_eq!(opened.kind(), "incident.opened");
-        let took = opened.at.duration_since(ill);
+        let took = opened.at.duration_since(broken_at);
         assert!(took <= EVERY + ALERT_WITHIN, "{took:?} after it went ill");
         self.says_what_is_missing(&opened);
         let title = format!("MISSED: {} heartbeat", self.name);
@@ -93,13 +94,13 @@ impl Night {
         for fact in ["Expected: every 8s", "Last ping: ", " ago"] {
             assert!(text.contains(fact), "{fact}: {text}");
         }
-        // Nothing more is said, however many pings are missing.
+        // Further missed pings cause no notification.
         super::pass(opened.at, EVERY / 4);
         assert_eq!(self.scene.told(self.name).len(), times * 2 - 1);
         assert_eq!(self.people_heard(&title), [times; 3]);
     }
 
-    /// The job is well again; that is told once.
+    /// Fixes the job and asserts that each channel is notified once.
     #[track_caller]
     fn recovers(&self, times: usize) {
         self.application.job(Manner::Well);
@@ -114,14 +115,14 @@ impl Night {
         self.it_pings();
     }
 
-    /// The webhook of this number about it.
+    /// Waits for the heartbeat's nth webhook, counted from 1.
     #[track_caller]
     fn told(&self, number: usize) -> Delivery {
         let what = format!("message {number} about {}", self.name);
         wait::until(&what, SOON, || {
             let messages = self.scene.receiver.messages(crate::scene::HOOK);
-            let mut about = messages.into_iter().filter(|m| m.monitor() == self.name);
-            about.nth(number - 1)
+            let mut matching = messages.into_iter().filter(|m| m.monitor() == self.name);
+            matching.nth(number - 1)
         })
     }
 
@@ -144,31 +145,31 @@ impl Night {
     }
 }
 
-fn assert_alerts_on_failure_and_hang(night: &Night) {
-    assert_eq!(night.scene.messages(), 0, "all is well so far");
-    night.goes_silent(Manner::Fails, 1);
-    assert!(night.application.log().contains("RuntimeError"));
-    night.recovers(1);
-    night.goes_silent(Manner::Hangs, 2);
-    night.recovers(2);
+fn assert_alerts_on_failure_and_hang(fixture: &Night) {
+    assert_eq!(fixture.scene.messages(), 0, "all is well so far");
+    fixture.goes_silent(Manner::Fails, 1);
+    assert!(fixture.application.log().contains("RuntimeError"));
+    fixture.recovers(1);
+    fixture.goes_silent(Manner::Hangs, 2);
+    fixture.recovers(2);
     let kinds = ["incident.opened", "incident.resolved"];
-    assert_eq!(night.scene.told(night.name), [kinds, kinds].concat());
-    let open = night.scene.cli.rows(&["incident", "list", "--open"]);
+    assert_eq!(fixture.scene.told(fixture.name), [kinds, kinds].concat());
+    let open = fixture.scene.cli.rows(&["incident", "list", "--open"]);
     assert!(open.is_empty(), "{open:?}");
 }
 
 #[test]
 fn a_litestar_job_that_raises_or_hangs_causes_an_alert() {
-    let night = Night::start(
+    let fixture = Night::start(
         "nightly_cleanup",
         "/api/heartbeat/",
         Application::litestar_with_a_job,
     );
-    assert_alerts_on_failure_and_hang(&night);
+    assert_alerts_on_failure_and_hang(&fixture);
 }
 
 #[test]
 fn a_flask_job_that_raises_or_hangs_causes_an_alert() {
-    let night = Night::start("sync_inventory", "/ping/", Application::flask_with_a_job);
-    assert_alerts_on_failure_and_hang(&night);
+    let fixture = Night::start("sync_inventory", "/ping/", Application::flask_with_a_job);
+    assert_alerts_on_failure_and_hang(&fixture);
 }

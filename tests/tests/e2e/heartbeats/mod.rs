@@ -33,7 +33,7 @@ mod snippets;
 mod tokens;
 mod urls;
 
-/// A coordinator without agents, and a webhook that hears everything.
+/// A coordinator without agents, and a webhook channel that receives all notifications.
 pub(crate) struct Ward {
     pub(crate) up: Up,
     pub(crate) cli: Cli,
@@ -45,7 +45,7 @@ impl Ward {
         Self::start_with(|options, _| options)
     }
 
-    /// Starts everything, the coordinator with more options; they may name its folder.
+    /// Starts the fixture. `more` adjusts the coordinator's options and receives its directory.
     pub(crate) fn start_with(more: impl FnOnce(Options, &Path) -> Options) -> Self {
         let folder = tempfile::tempdir().expect("a folder can be made");
         let options = more(Options::coordinator(), folder.path());
@@ -58,7 +58,7 @@ impl Ward {
         Self { up, cli, receiver }
     }
 
-    /// Adds a heartbeat; its URL.
+    /// Adds a heartbeat and returns its ping URL.
     #[track_caller]
     pub(crate) fn add(&self, name: &str, more: &[&str]) -> String {
         let added = self.cli.ok(&[&["heartbeat", "add", name], more].concat());
@@ -93,29 +93,35 @@ impl Ward {
         })
     }
 
-    /// The types of all webhooks about a heartbeat, in the order in which they came.
+    /// The event types of a heartbeat's webhooks, in order of arrival.
     #[track_caller]
     pub(crate) fn told(&self, name: &str) -> Vec<String> {
         let messages = self.receiver.messages(HOOK).into_iter();
-        let about = messages.filter(|delivery| delivery.monitor() == name);
-        about.map(|delivery| delivery.kind().to_owned()).collect()
+        let matching = messages.filter(|delivery| delivery.monitor() == name);
+        matching
+            .map(|delivery| delivery.kind().to_owned())
+            .collect()
     }
 }
 
-/// Pings; fails unless the answer is the one that every ping gets.
+/// Sends a ping and asserts a `200 OK` response.
 #[track_caller]
 pub(crate) fn ping(url: &str) {
-    let answer = asked(url);
-    assert_eq!((answer.status, answer.body.as_str()), (200, "OK"), "{url}");
+    let response = asked(url);
+    assert_eq!(
+        (response.status, response.body.as_str()),
+        (200, "OK"),
+        "{url}"
+    );
 }
 
-/// What a URL answers.
+/// Sends a GET request. Panics if there is no response.
 #[track_caller]
 pub(crate) fn asked(url: &str) -> Answer {
     background::get(url).unwrap_or_else(|| panic!("{url} answers"))
 }
 
-/// Lets so much time pass since then: what a test is about, where nothing is to be seen in it.
+/// Waits until `time` has elapsed after `since`. Use only if there is no condition to wait for.
 pub(crate) fn pass(since: Instant, time: Duration) {
     wait::until_true("time passes", time + SOON, || since.elapsed() >= time);
 }
@@ -127,14 +133,14 @@ pub(crate) fn pings(shown: &Value) -> Vec<Value> {
     pings.unwrap_or_else(|| panic!("{shown:#}")).clone()
 }
 
-/// What its last pings said, the newest first.
+/// The signals of a heartbeat's last pings, newest first.
 #[track_caller]
 pub(crate) fn signals(shown: &Value) -> Vec<String> {
     let signal = |ping: &Value| ping["signal"].as_str().unwrap().to_owned();
     pings(shown).iter().map(signal).collect()
 }
 
-/// A time of it.
+/// Parses a timestamp field of a JSON object.
 #[track_caller]
 pub(crate) fn time(shown: &Value, field: &str) -> Time {
     let text = shown[field].as_str();

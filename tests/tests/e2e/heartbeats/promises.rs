@@ -10,48 +10,48 @@ use vigilmon_tests::wait;
 use super::{Ward, pass, ping, pings, time};
 use crate::scene::{ALERT_WITHIN, SOON, Scene};
 
-/// Clients of the tutorials give up after so long.
+/// The request timeout of the clients in the tutorials.
 const CLIENT_WAITS: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
-    let ward = Ward::start();
+    let fixture = Ward::start();
     let every = Duration::from_secs(6);
-    let url = ward.add("sync_inventory", &["--every", "6s"]);
-    assert_eq!(ward.show("sync_inventory")["status"], "new");
+    let url = fixture.add("sync_inventory", &["--every", "6s"]);
+    assert_eq!(fixture.show("sync_inventory")["status"], "new");
     let mut before = Instant::now();
-    // Together they outlast the interval.
+    // The whole loop takes longer than the interval.
     for round in 0..8 {
         before = Instant::now();
         ping(&url);
         pass(before, every / 6);
-        let told = ward.told("sync_inventory");
-        assert_eq!(told, [""; 0], "after {} pings in time", round + 1);
+        let events = fixture.told("sync_inventory");
+        assert_eq!(events, [""; 0], "after {} pings in time", round + 1);
     }
-    let opened = ward.wait_for("incident.opened", "sync_inventory");
+    let opened = fixture.wait_for("incident.opened", "sync_inventory");
     let silent = opened.at.duration_since(before);
     assert!(silent >= every, "{silent:?}");
     assert!(silent <= every + ALERT_WITHIN, "{silent:?}");
     // Longer than another interval.
     pass(opened.at, every + every / 2);
-    assert_eq!(ward.told("sync_inventory"), ["incident.opened"]);
-    assert_eq!(ward.show("sync_inventory")["status"], "down");
+    assert_eq!(fixture.told("sync_inventory"), ["incident.opened"]);
+    assert_eq!(fixture.show("sync_inventory")["status"], "down");
 
     ping(&url);
-    ward.wait_for("incident.resolved", "sync_inventory");
+    fixture.wait_for("incident.resolved", "sync_inventory");
 }
 
 #[test]
 fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
-    let ward = Ward::start();
+    let fixture = Ward::start();
     for (name, flags, due, deadline) in [
         ("daily", &["--every", "25h"][..], 25 * 3600, 25 * 3600),
         ("often", &["--every", "5m"][..], 300, 300),
         ("lax", &["--every", "5m", "--grace", "90s"][..], 300, 390),
     ] {
-        let url = ward.add(name, flags);
+        let url = fixture.add(name, flags);
         ping(&url);
-        let shown = ward.show(name);
+        let shown = fixture.show(name);
         let last = time(&shown, "last_ping_at");
         assert_eq!(
             time(&shown, "next_expected_at").since(last).as_secs(),
@@ -66,16 +66,16 @@ fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
 
 #[test]
 fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
-    let scene = Scene::with_email();
-    let cli = &scene.cli;
+    let fixture = Scene::with_email();
+    let cli = &fixture.cli;
     let url = cli.ok(&["heartbeat", "add", "nightly_cleanup", "--every", "3s"]);
     ping(url.trim());
-    let mail = scene.wait_for_mail("MISSED: ", "nightly_cleanup");
+    let mail = fixture.wait_for_mail("MISSED: ", "nightly_cleanup");
     assert_eq!(mail.subject, "MISSED: nightly_cleanup heartbeat");
     let text = mail.text.unwrap();
-    let line = |begins: &str| {
-        let found = text.lines().find_map(|line| line.strip_prefix(begins));
-        found.unwrap_or_else(|| panic!("{begins}: {text}"))
+    let line = |prefix: &str| {
+        let found = text.lines().find_map(|line| line.strip_prefix(prefix));
+        found.unwrap_or_else(|| panic!("{prefix}: {text}"))
     };
     assert_eq!(line("Expected: "), "every 3s");
     let age = line("Last ping: ").rsplit_once(" UTC, ").unwrap().1;
@@ -90,8 +90,8 @@ fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
 
 #[test]
 fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
-    let ward = Ward::start();
-    let url = ward.add("job", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let url = fixture.add("job", &["--every", "1h"]);
     let bodies: [(&str, &[u8]); 5] = [
         ("text/plain; charset=utf-8", b"3 rows deleted"),
         ("application/json", b"{\"rows\": 3"),
@@ -105,55 +105,55 @@ fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
         for end in ["", "/", "/start", "/0", "/log"] {
             let url = format!("{url}{end}");
             for method in [Method::GET, Method::HEAD, Method::POST, Method::PUT] {
-                let answer = background::ask(method.clone(), &url, &[]).unwrap();
+                let response = background::ask(method.clone(), &url, &[]).unwrap();
                 let body = if method == Method::HEAD { "" } else { "OK" };
                 assert_eq!(
-                    (answer.status, &*answer.body),
+                    (response.status, &*response.body),
                     (200, body),
                     "{method} {url}"
                 );
-                assert_eq!(answer.headers["cache-control"], "no-store");
+                assert_eq!(response.headers["cache-control"], "no-store");
                 sent += 1;
             }
         }
         for (kind, body) in bodies {
-            let answer = send(Method::POST, &url, kind, body).unwrap();
-            assert_eq!((answer.status, &*answer.body), (200, "OK"), "{kind}");
+            let response = send(Method::POST, &url, kind, body).unwrap();
+            assert_eq!((response.status, &*response.body), (200, "OK"), "{kind}");
             sent += 1;
         }
     }
-    let shown = ward.show("job");
+    let shown = fixture.show("job");
     assert_eq!(shown["pings"], sent);
     assert_eq!(shown["status"], "up");
     assert_eq!(pings(&shown)[0]["method"], "POST");
-    let rows = ward.cli.rows(&["heartbeat", "pings", "job"]);
+    let rows = fixture.cli.rows(&["heartbeat", "pings", "job"]);
     for (signal, times) in [("success", 39), ("start", 12), ("exit 0", 12), ("log", 12)] {
-        let told = rows.iter().filter(|row| row["signal"] == signal).count();
-        assert_eq!(told, times, "{signal}");
+        let count = rows.iter().filter(|row| row["signal"] == signal).count();
+        assert_eq!(count, times, "{signal}");
     }
-    // Much more than is kept of it, and less than is read.
+    // Far above the stored body size, but below the request size limit.
     let big = vec![b'x'; 3 << 20];
-    let answer = send(Method::POST, &url, "text/plain", &big).unwrap();
-    assert_eq!((answer.status, &*answer.body), (200, "OK"));
-    assert_eq!(ward.show("job")["pings"], sent + 1);
+    let response = send(Method::POST, &url, "text/plain", &big).unwrap();
+    assert_eq!((response.status, &*response.body), (200, "OK"));
+    assert_eq!(fixture.show("job")["pings"], sent + 1);
 }
 
 #[test]
 fn ping_latency_under_load_stays_far_below_client_timeouts() {
-    let ward = Ward::start();
-    let url = ward.add("busy", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let url = fixture.add("busy", &["--every", "1h"]);
     let crowd = Crowd::start(&vec![url; 64], Duration::ZERO);
-    let enough = 1_000;
+    let min_pings = 1_000;
     wait::until_true("a thousand are answered", SOON * 2, || {
-        crowd.answered() >= enough
+        crowd.answered() >= min_pings
     });
-    let quiet = crowd.pause();
+    let paused = crowd.pause();
     let seen = crowd.seen();
-    drop(quiet);
+    drop(paused);
     drop(crowd);
     for job in &seen {
         assert_eq!(job.sent, job.answered.len() as u64, "{:?}", job.refused);
         assert!(job.slowest < CLIENT_WAITS, "{:?}", job.slowest);
     }
-    assert_eq!(ward.show("busy")["status"], "up");
+    assert_eq!(fixture.show("busy")["status"], "up");
 }

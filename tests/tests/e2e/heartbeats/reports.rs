@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Ward, pings, signals};
 
-/// What curl prints.
+/// Runs curl and returns its standard output.
 #[track_caller]
 fn curl(arguments: &[&str]) -> String {
     let done = Command::new(vigilmon_tests::programs::system("curl"))
@@ -14,15 +14,15 @@ fn curl(arguments: &[&str]) -> String {
         .args(arguments)
         .output();
     let done = done.expect("curl is installed");
-    let said = String::from_utf8_lossy(&done.stderr);
-    assert!(done.status.success(), "{arguments:?}: {said}");
+    let stderr = String::from_utf8_lossy(&done.stderr);
+    assert!(done.status.success(), "{arguments:?}: {stderr}");
     String::from_utf8_lossy(&done.stdout).into_owned()
 }
 
 #[test]
 fn pings_written_for_other_tools_keep_their_meaning() {
-    let ward = Ward::start();
-    let url = ward.add("job", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let url = fixture.add("job", &["--every", "1h"]);
     let json = "Content-Type: application/json";
     let report = r#"{"status": "down", "msg": "disk full"}"#;
     let log = r#"{"jobs": [{"status": "failed"}], "took": 3}"#;
@@ -40,64 +40,67 @@ fn pings_written_for_other_tools_keep_their_meaning() {
         // Sentry
         ("?status=in_progress&environment=production", &[], "start"),
         ("?status=ok", &[], "success"),
-        // By hand
+        // Custom scripts
         ("", &["-H", json, "-d", report], "fail"),
         ("", &["-d", report], "fail"),
         ("", &["-d", "success=false"], "fail"),
         ("", &["-F", "exit_code=0"], "exit 0"),
         ("", &["-F", "exit_code=2"], "exit 2"),
         ("", &["-H", json, "-d", log], "success"),
-        // What the path says counts.
+        // The path overrides the query.
         ("/fail?status=up", &[], "fail"),
         ("/start?exit_code=1", &[], "start"),
     ] {
-        let at = format!("{url}{query}");
-        let sent = [more, &[at.as_str()]].concat();
+        let ping_url = format!("{url}{query}");
+        let sent = [more, &[ping_url.as_str()]].concat();
         assert_eq!(curl(&sent), "OK", "{query} {more:?}");
-        let shown = ward.show("job");
+        let shown = fixture.show("job");
         assert_eq!(signals(&shown)[0], signal, "{query} {more:?}");
     }
-    let said = curl(&[&format!("{url}?status=purple")]);
-    let wanted = "OK; ignored invalid status: use up, down or start";
-    assert_eq!(said, wanted);
-    assert_eq!(signals(&ward.show("job"))[0], "success");
-    let said = curl(&["-H", json, "-d", "{'status': 'fail'}", &url]);
-    assert_eq!(said, "OK; ignored the parameters in the body: invalid JSON");
+    let response = curl(&[&format!("{url}?status=purple")]);
+    let expected = "OK; ignored invalid status: use up, down or start";
+    assert_eq!(response, expected);
+    assert_eq!(signals(&fixture.show("job"))[0], "success");
+    let response = curl(&["-H", json, "-d", "{'status': 'fail'}", &url]);
+    assert_eq!(
+        response,
+        "OK; ignored the parameters in the body: invalid JSON"
+    );
 }
 
 #[test]
 fn a_failure_ping_alerts_and_its_message_is_shown() {
-    let ward = Ward::start();
-    let url = ward.add("disk check", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let url = fixture.add("disk check", &["--every", "1h"]);
     curl(&[&format!("{url}?status=down&msg=disk%20full&ping=")]);
-    ward.wait_for("incident.opened", "disk check");
-    let told = ward.cli.ok(&["incident", "list", "-o", "json"]);
+    fixture.wait_for("incident.opened", "disk check");
+    let incidents = fixture.cli.ok(&["incident", "list", "-o", "json"]);
     assert!(
-        told.contains("the job reported a failure: disk full"),
-        "{told}"
+        incidents.contains("the job reported a failure: disk full"),
+        "{incidents}"
     );
-    let shown = ward.show("disk check");
+    let shown = fixture.show("disk check");
     assert_eq!(shown["last_message"], "disk full");
     let number = pings(&shown)[0]["number"].to_string();
     let body = ["heartbeat", "body", "disk check", &number];
-    assert_eq!(ward.cli.ok(&body), "disk full");
-    let text = ward.cli.ok(&["heartbeat", "show", "disk check"]);
+    assert_eq!(fixture.cli.ok(&body), "disk full");
+    let text = fixture.cli.ok(&["heartbeat", "show", "disk check"]);
     assert!(
         text.contains(": fail\n                disk full\n"),
         "{text}"
     );
 
     curl(&[&format!("{url}?status=up&msg=OK&ping=")]);
-    ward.wait_for("incident.resolved", "disk check");
-    assert_eq!(ward.show("disk check")["last_message"], Value::Null);
+    fixture.wait_for("incident.resolved", "disk check");
+    assert_eq!(fixture.show("disk check")["last_message"], Value::Null);
 }
 
 #[test]
 fn a_badly_joined_or_pasted_url_loses_no_ping() {
-    let ward = Ward::start();
-    let url = ward.add("job", &["--every", "1h"]);
+    let fixture = Ward::start();
+    let url = fixture.add("job", &["--every", "1h"]);
     let (base, token) = url.split_once("/ping/").unwrap();
-    let key = ward.cli.ok(&["heartbeat", "key"]);
+    let key = fixture.cli.ok(&["heartbeat", "key"]);
     let key = key.trim();
     let urls = [
         format!("{base}//ping/{token}"),
@@ -112,8 +115,13 @@ fn a_badly_joined_or_pasted_url_loses_no_ping() {
         format!("{base}/p/{key}/job?state=complete"),
         format!("{base}/api/push/{token}?status=up"),
     ];
-    for at in &urls {
-        assert_eq!(curl(&[at]), "OK", "{}", at.replace(token, "TOKEN"));
+    for ping_url in &urls {
+        assert_eq!(
+            curl(&[ping_url]),
+            "OK",
+            "{}",
+            ping_url.replace(token, "TOKEN")
+        );
     }
-    assert_eq!(ward.show("job")["pings"], urls.len());
+    assert_eq!(fixture.show("job")["pings"], urls.len());
 }

@@ -6,9 +6,9 @@ use super::Ward;
 
 #[test]
 fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
-    let ward = Ward::start();
-    let file = ward.up.folder().join("heartbeats.yaml");
-    for (line, why, flags, keys) in [
+    let fixture = Ward::start();
+    let file = fixture.up.folder().join("heartbeats.yaml");
+    for (line, cause, flags, keys) in [
         (
             "15 0 * * * root /usr/local/bin/job",
             "is a user and a command",
@@ -40,27 +40,32 @@ fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
             "`cron: '0 22-23,0-6 * * *'`",
         ),
     ] {
-        let refused = ward.cli.run(&["heartbeat", "add", "job", "--cron", line]);
-        assert_eq!(refused.code, 1, "{refused:#?}");
-        assert!(refused.err.contains(why), "{refused:#?}");
+        let rejected = fixture
+            .cli
+            .run(&["heartbeat", "add", "job", "--cron", line]);
+        assert_eq!(rejected.code, 1, "{rejected:#?}");
+        assert!(rejected.err.contains(cause), "{rejected:#?}");
         let hint = format!("hint: use {flags}\n");
-        assert!(refused.err.contains(&hint), "{hint}{refused:#?}");
+        assert!(rejected.err.contains(&hint), "{hint}{rejected:#?}");
 
         let text = format!("heartbeats:\n  - {{name: job, cron: \"{line}\"}}\n");
         fs::write(&file, text).unwrap();
-        let refused = ward.cli.run(&["apply", "-f", file.to_str().unwrap()]);
-        assert_eq!(refused.code, 1, "{refused:#?}");
-        let said = format!("{}{}", refused.out, refused.err);
-        assert!(said.contains(&format!("; use {keys}")), "{keys}: {said}");
+        let rejected = fixture.cli.run(&["apply", "-f", file.to_str().unwrap()]);
+        assert_eq!(rejected.code, 1, "{rejected:#?}");
+        let output = format!("{}{}", rejected.out, rejected.err);
+        assert!(
+            output.contains(&format!("; use {keys}")),
+            "{keys}: {output}"
+        );
     }
-    assert!(ward.cli.rows(&["heartbeat", "list"]).is_empty());
+    assert!(fixture.cli.rows(&["heartbeat", "list"]).is_empty());
 }
 
 #[test]
 fn the_next_three_run_times_are_shown_before_the_first_ping() {
-    let ward = Ward::start();
+    let fixture = Ward::start();
     let add = ["heartbeat", "add", "job", "--cron", "0 2 * * *"];
-    let added = ward
+    let added = fixture
         .cli
         .run(&[&add[..], &["--tz", "Europe/Berlin"]].concat());
     assert_eq!(added.code, 0, "{added:#?}");
@@ -73,13 +78,13 @@ fn the_next_three_run_times_are_shown_before_the_first_ping() {
     assert_eq!(times.len(), 3, "{added:#?}");
     assert!(times[0].starts_with("next ping: ") && times[0].ends_with(" Europe/Berlin"));
 
-    let shown = ward.show("job");
+    let shown = fixture.show("job");
     assert_eq!(
         shown["next_times"].as_array().map(Vec::len),
         Some(3),
         "{shown:#}"
     );
-    let text = ward.cli.ok(&["heartbeat", "show", "job"]);
+    let text = fixture.cli.ok(&["heartbeat", "show", "job"]);
     for line in times {
         let time = line.trim_start_matches("next ping:").trim();
         let time = time.trim_end_matches(" Europe/Berlin");

@@ -13,21 +13,21 @@ use vigilmon_tests::wait;
 use super::{Ward, asked, ping};
 use crate::scene::{ADDRESS, HOOK, MAIL, SOON};
 
-/// How the message about it is called in mail and chats.
+/// The notification title in email, Slack and Discord.
 const MISSED: &str = "MISSED: job heartbeat";
 
 #[test]
 fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
-    let people = People::start();
-    let mut ward = Ward::start_with(|options, _| {
+    let channels = People::start();
+    let mut fixture = Ward::start_with(|options, _| {
         let options = options.args(&["--log-filter", "debug"]);
-        let options = options.env("VIGILMON_SMTP_URL", &people.mail.url());
+        let options = options.env("VIGILMON_SMTP_URL", &channels.mail.url());
         options.env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
     });
-    let first = ward.add("job", &["--every", "1s"]);
-    let second = ward.cli.ok(&["heartbeat", "rotate", "job"]);
-    let key = ward.cli.ok(&["heartbeat", "key"]);
-    let slug = ward.up.url(&format!("/ping/s/{}/job", key.trim()));
+    let first = fixture.add("job", &["--every", "1s"]);
+    let second = fixture.cli.ok(&["heartbeat", "rotate", "job"]);
+    let key = fixture.cli.ok(&["heartbeat", "key"]);
+    let slug = fixture.up.url(&format!("/ping/s/{}/job", key.trim()));
     let secrets = Secrets::of(&[&first, second.trim(), &slug]);
     for url in [&*first, second.trim(), &slug] {
         for end in [
@@ -43,14 +43,15 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
         let _ = send(Method::POST, url, "text/plain", &vec![b'x'; 2 << 20]);
         let _ = ask(Method::DELETE, url, &[]);
     }
-    // Only now: after so many failures and recoveries the miss would come in a summary.
-    people.are_told_by(&ward);
+    // Add the channels last. After so many failures and recoveries, they would receive the miss in
+    // a digest.
+    channels.are_told_by(&fixture);
     ping(&first);
     ping(&format!("{first}/7"));
     ping(&first);
-    let opened = ward.wait_for("incident.opened", "job");
+    let opened = fixture.wait_for("incident.opened", "job");
 
-    let viewer = ward
+    let viewer = fixture
         .cli
         .json(&["token", "add", "--role", "viewer", "--label", "wall"]);
     let viewer = viewer["token"].as_str().unwrap();
@@ -66,33 +67,32 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     ];
     for command in commands {
         let by_viewer = [command, &["--token", viewer]].concat();
-        secrets.not_in(&command.join(" "), &ward.cli.ok(&by_viewer));
+        secrets.not_in(&command.join(" "), &fixture.cli.ok(&by_viewer));
     }
-    let refused = ward
+    let rejected = fixture
         .cli
         .run(&["heartbeat", "show", "job", "--snippets", "--token", viewer]);
-    secrets.not_in("what a viewer is refused", &format!("{refused:?}"));
-    assert_eq!(refused.code, 5, "{refused:#?}");
+    secrets.not_in("what a viewer is refused", &format!("{rejected:?}"));
+    assert_eq!(rejected.code, 5, "{rejected:#?}");
     for command in [&["export"][..], &["audit", "-o", "json"]] {
-        secrets.not_in(&command.join(" "), &ward.cli.ok(command));
+        secrets.not_in(&command.join(" "), &fixture.cli.ok(command));
     }
     let bearer = format!("Bearer {viewer}");
     let headers = [("authorization", bearer.as_str())];
-    let metrics = ask(Method::GET, &ward.up.url("/metrics"), &headers).unwrap();
+    let metrics = ask(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
     assert!(metrics.body.contains("vigilmon_heartbeat"), "{metrics:?}");
     secrets.not_in("the metrics", &metrics.body);
-    events(&ward, viewer, &secrets);
-    pages(&ward, viewer, opened.incident(), &secrets);
-    people.heard_no(&secrets);
-    for message in ward.receiver.messages(HOOK) {
+    events(&fixture, viewer, &secrets);
+    pages(&fixture, viewer, opened.incident(), &secrets);
+    channels.heard_no(&secrets);
+    for message in fixture.receiver.messages(HOOK) {
         secrets.not_in("a webhook", &String::from_utf8_lossy(&message.raw));
     }
-    ward.up.stop();
-    secrets.not_in("the log", &ward.up.process().log());
-    secrets.not_below(&ward.up.data());
+    fixture.up.stop();
+    secrets.not_in("the log", &fixture.up.process().log());
+    secrets.not_below(&fixture.up.data());
 }
 
-/// What people read messages in.
 struct People {
     mail: MailServer,
     slack: Slack,
@@ -108,18 +108,21 @@ impl People {
         }
     }
 
-    fn are_told_by(&self, ward: &Ward) {
+    fn are_told_by(&self, fixture: &Ward) {
         let (slack, discord) = (self.slack.url(), self.discord.url());
         for channel in [
             [MAIL, "--email", ADDRESS],
             ["team", "--slack", &slack],
             ["guild", "--discord", &discord],
         ] {
-            ward.cli.ok(&[&["channel", "add"][..], &channel].concat());
+            fixture
+                .cli
+                .ok(&[&["channel", "add"][..], &channel].concat());
         }
     }
 
-    /// Waits until all of them have heard of the miss, and looks through all that they heard.
+    /// Waits until every channel is notified of the miss, and asserts that no notification contains
+    /// a secret.
     #[track_caller]
     fn heard_no(&self, secrets: &Secrets) {
         wait::until_true("people hear of the miss", SOON, || {
@@ -142,7 +145,7 @@ impl People {
     }
 }
 
-/// What must not be shown.
+/// Strings that must not leak.
 struct Secrets(Vec<String>);
 
 impl Secrets {
@@ -164,7 +167,7 @@ impl Secrets {
         }
     }
 
-    /// No file below the folder holds one as text.
+    /// Asserts that no file under `folder` contains a secret in plaintext.
     fn not_below(&self, folder: &Path) {
         for entry in fs::read_dir(folder).unwrap().flatten() {
             let path = entry.path();
@@ -182,13 +185,13 @@ impl Secrets {
     }
 }
 
-/// All events that a viewer watches, from the first.
-fn events(ward: &Ward, viewer: &str, secrets: &Secrets) {
+/// Checks a viewer's event stream, from the oldest event.
+fn events(fixture: &Ward, viewer: &str, secrets: &Secrets) {
     for format in ["table", "json"] {
-        let out = ward.up.folder().join(format!("watch-{format}"));
+        let out = fixture.up.folder().join(format!("watch-{format}"));
         let watch = ["watch", "--since-cursor", "oldest", "--token", viewer];
         let watch = [&watch[..], &["-o", format]].concat();
-        let watch = ward.cli.start(&watch, &out);
+        let watch = fixture.cli.start(&watch, &out);
         wait::until_true("the miss is told", SOON, || {
             watch.log().contains("no ping since")
         });
@@ -196,14 +199,14 @@ fn events(ward: &Ward, viewer: &str, secrets: &Secrets) {
     }
 }
 
-/// All pages that a viewer opens.
-fn pages(ward: &Ward, viewer: &str, incident: &str, secrets: &Secrets) {
+/// Checks the pages that a viewer can open.
+fn pages(fixture: &Ward, viewer: &str, incident: &str, secrets: &Secrets) {
     let mut headers = HeaderMap::new();
     let form = HeaderValue::from_static("application/x-www-form-urlencoded");
     headers.insert(header::CONTENT_TYPE, form);
-    headers.insert(header::ORIGIN, ward.up.url("").parse().unwrap());
-    let given = format!("token={viewer}");
-    let signed_in = post(&ward.up.url("/sign-in"), &headers, given.as_bytes());
+    headers.insert(header::ORIGIN, fixture.up.url("").parse().unwrap());
+    let body = format!("token={viewer}");
+    let signed_in = post(&fixture.up.url("/sign-in"), &headers, body.as_bytes());
     let signed_in = signed_in.unwrap();
     let cookie = signed_in.headers["set-cookie"].to_str().unwrap();
     let cookie = cookie.split(';').next().unwrap().to_owned();
@@ -215,10 +218,10 @@ fn pages(ward: &Ward, viewer: &str, incident: &str, secrets: &Secrets) {
         "/incidents",
         &incident,
     ] {
-        let page = ask(Method::GET, &ward.up.url(path), &[("cookie", &cookie)]).unwrap();
+        let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert_eq!(page.status, 200, "{path}");
         secrets.not_in(path, &page.body);
     }
-    let heartbeat = asked(&ward.up.url("/heartbeats/job"));
+    let heartbeat = asked(&fixture.up.url("/heartbeats/job"));
     assert_ne!(heartbeat.status, 200, "strangers see nothing");
 }

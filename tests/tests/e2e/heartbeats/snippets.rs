@@ -11,25 +11,28 @@ use vigilmon_tests::programs;
 
 use super::{Ward, pings, signals};
 
-/// Where snippets have the job.
+/// The job's placeholder path in snippets.
 const JOB: &str = "/usr/local/bin/nightly-cleanup";
 
-/// Somebody who copies snippets of one heartbeat into files of their folder.
+/// A heartbeat, and a directory in which its snippets run.
 pub(super) struct Desk {
     pub(super) ward: Ward,
     pub(super) reader: Reader,
 }
 
 impl Desk {
-    /// With a heartbeat that is expected so.
+    /// Starts a coordinator and adds a heartbeat with these flags.
     pub(super) fn start(more: &[&str]) -> Self {
-        let ward = Ward::start();
-        ward.add("nightly cleanup", more);
+        let heartbeats = Ward::start();
+        heartbeats.add("nightly cleanup", more);
         let reader = Reader::new();
-        Self { ward, reader }
+        Self {
+            ward: heartbeats,
+            reader,
+        }
     }
 
-    /// The snippet for a tool, its job being this command.
+    /// The snippet for `tool`, with `job` as its command.
     #[track_caller]
     pub(super) fn snippet(&self, tool: &str, job: &str) -> String {
         let show = ["heartbeat", "show", "nightly cleanup", "--snippets"];
@@ -40,7 +43,7 @@ impl Desk {
         found["text"].as_str().unwrap().replace(JOB, job)
     }
 
-    /// Copies it into a file.
+    /// Writes a snippet to a file.
     #[track_caller]
     pub(super) fn copy(&self, tool: &str, job: &str, file: &str) {
         self.reader.write(file, &self.snippet(tool, job));
@@ -50,45 +53,45 @@ impl Desk {
         self.reader.run(program, arguments)
     }
 
-    /// The newest pings said so, the newest first, all of them of one run.
+    /// Asserts that the latest pings have these signals, newest first, and share a run ID.
     #[track_caller]
-    fn heard(&self, said: &[&str]) {
+    fn heard(&self, expected: &[&str]) {
         let shown = self.ward.show("nightly cleanup");
-        assert_eq!(signals(&shown)[..said.len()], *said, "{shown:#}");
+        assert_eq!(signals(&shown)[..expected.len()], *expected, "{shown:#}");
         let rid = |ping: &Value| ping["rid"].clone();
-        let rids: Vec<Value> = pings(&shown)[..said.len()].iter().map(rid).collect();
+        let rids: Vec<Value> = pings(&shown)[..expected.len()].iter().map(rid).collect();
         assert!(rids.iter().all(|rid| *rid == rids[0]), "{rids:?}");
     }
 }
 
-/// The units in a text, each with the name in the line above it.
+/// Splits a snippet into the names and contents of its systemd units.
 fn units(text: &str) -> Vec<(&str, &str)> {
     let parts = text.split("# /etc/systemd/system/").skip(1);
     parts.map(|part| part.split_once('\n').unwrap()).collect()
 }
 
-/// What YAML says.
+/// Parses YAML documents with PyYAML.
 #[track_caller]
 fn yaml(reader: &Reader, text: &str) -> Vec<Value> {
     reader.write("parsed.yaml", text);
-    let parses =
+    let script =
         "import json, yaml; print(json.dumps(list(yaml.safe_load_all(open('parsed.yaml')))))";
-    let printed = reader.must("python", &["-c", parses]);
+    let printed = reader.must("python", &["-c", script]);
     serde_json::from_str(&printed).unwrap()
 }
 
 #[test]
 fn the_shell_and_crontab_snippets_report_the_exit_status() {
-    let desk = Desk::start(&["--cron", "0 2 * * *"]);
-    desk.copy("shell", "true", "heartbeat.sh");
-    assert_eq!(desk.run("sh", &["heartbeat.sh", "true"]).code, 0);
-    desk.heard(&["exit 0", "start"]);
-    let failed = desk.run("sh", &["heartbeat.sh", "sh", "-c", "exit 3"]);
+    let snippets = Desk::start(&["--cron", "0 2 * * *"]);
+    snippets.copy("shell", "true", "heartbeat.sh");
+    assert_eq!(snippets.run("sh", &["heartbeat.sh", "true"]).code, 0);
+    snippets.heard(&["exit 0", "start"]);
+    let failed = snippets.run("sh", &["heartbeat.sh", "sh", "-c", "exit 3"]);
     assert_eq!(failed.code, 3, "the job's own exit code: {failed:#?}");
-    desk.heard(&["exit 3", "start"]);
+    snippets.heard(&["exit 3", "start"]);
 
-    for (job, said) in [("true", "exit 0"), ("false", "exit 1")] {
-        let crontab = desk.snippet("cron", job);
+    for (job, expected) in [("true", "exit 0"), ("false", "exit 1")] {
+        let crontab = snippets.snippet("cron", job);
         let lines = crontab.lines().filter(|line| !line.starts_with('#'));
         let (variables, lines): (Vec<&str>, Vec<&str>) = lines.partition(|line| {
             line.split_once('=')
@@ -102,14 +105,14 @@ fn the_shell_and_crontab_snippets_report_the_exit_status() {
             .expect("the times come first");
         let exports = variables.iter().map(|line| format!("export {line}\n"));
         let script = exports.collect::<String>() + command;
-        let _ = desk.run("sh", &["-c", &script]);
-        desk.heard(&[said, "start"]);
+        let _ = snippets.run("sh", &["-c", &script]);
+        snippets.heard(&[expected, "start"]);
     }
 }
 
 #[test]
 fn cron_accepts_every_generated_line() {
-    let desk = Desk::start(&["--every", "25h"]);
+    let snippets = Desk::start(&["--every", "25h"]);
     let odd = [
         "*/15 7/4 * * fri-sun",
         "5/60 */24 1,15/9 JAN *",
@@ -125,35 +128,38 @@ fn cron_accepts_every_generated_line() {
     schedules.extend(["2m", "1h", "25h", "8d", "400d"].map(|every| vec!["--every", every]));
     for schedule in schedules {
         let edit = ["heartbeat", "edit", "nightly cleanup"];
-        desk.ward.cli.ok(&[&edit[..], &schedule].concat());
-        desk.copy("cron", "true", "crontab");
+        snippets.ward.cli.ok(&[&edit[..], &schedule].concat());
+        snippets.copy("cron", "true", "crontab");
         // A dry run: it checks the file and installs nothing.
-        let checked = desk.run("crontab", &["-n", "crontab"]);
+        let checked = snippets.run("crontab", &["-n", "crontab"]);
         assert_eq!(checked.code, 0, "{schedule:?}: {checked:#?}");
     }
-    desk.reader.write("crontab", "0 7/4 * * * true\n");
-    let refused = desk.run("crontab", &["-n", "crontab"]);
-    assert_eq!(refused.code, 1, "it does look: {refused:#?}");
+    snippets.reader.write("crontab", "0 7/4 * * * true\n");
+    let rejected = snippets.run("crontab", &["-n", "crontab"]);
+    assert_eq!(rejected.code, 1, "it does look: {rejected:#?}");
 }
 
 #[test]
 fn the_systemd_units_are_valid_and_report_the_exit_status() {
-    let desk = Desk::start(&["--every", "25h", "--max-run", "2h"]);
-    let text = desk.snippet("systemd", "/bin/true");
+    let snippets = Desk::start(&["--every", "25h", "--max-run", "2h"]);
+    let text = snippets.snippet("systemd", "/bin/true");
     let units = units(&text);
     assert_eq!(units.len(), 2, "a service and a timer");
     for (name, text) in &units {
-        desk.reader.write(name, text);
+        snippets.reader.write(name, text);
     }
     for (name, _) in &units {
-        let path = desk.reader.folder().join(name);
+        let path = snippets.reader.folder().join(name);
         let done = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .arg("verify")
             .arg(&path)
             .output();
         let done = done.unwrap();
-        let said = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success() && said.is_empty(), "{name}: {said}");
+        let reported = String::from_utf8_lossy(&done.stderr);
+        assert!(
+            done.status.success() && reported.is_empty(),
+            "{name}: {reported}"
+        );
     }
     let calendar = units[1]
         .1
@@ -170,12 +176,12 @@ fn the_systemd_units_are_valid_and_report_the_exit_status() {
     let url = text.lines().find_map(|line| line.strip_prefix("VIGILMON="));
     let url = url.expect("the file has the URL");
 
-    // systemd itself does not run here: its lines are run as it would.
-    for (result, status, said) in [
+    // systemd is not running, so the test runs the unit's commands itself.
+    for (result, status, reported) in [
         ("success", "0", "exit 0"),
         ("exit-code", "3", "exit 3"),
         ("signal", "TERM", "fail"),
-        // Told to stop at its time limit, a job may well end in order.
+        // A job that is stopped at its time limit may still exit with 0.
         ("timeout", "0", "fail"),
         ("timeout", "TERM", "fail"),
     ] {
@@ -189,7 +195,7 @@ fn the_systemd_units_are_valid_and_report_the_exit_status() {
         };
         let run = |command: &str| {
             let command = command.replace("$$", "$");
-            let plan = desk.reader.plan("sh").args(["-c", &command]);
+            let plan = snippets.reader.plan("sh").args(["-c", &command]);
             let plan = plan.env("INVOCATION_ID", result).env("EXIT_STATUS", status);
             let plan = plan.env("SERVICE_RESULT", result);
             let done = plan.env("VIGILMON", url).command().output().unwrap();
@@ -197,15 +203,15 @@ fn the_systemd_units_are_valid_and_report_the_exit_status() {
         };
         run(&line("ExecStartPre="));
         run(&line("ExecStopPost="));
-        desk.heard(&[said, "start"]);
+        snippets.heard(&[reported, "start"]);
     }
 }
 
 #[test]
 fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
-    let desk = Desk::start(&["--cron", "0 2 * * 1-5", "--tz", "Europe/Berlin"]);
+    let snippets = Desk::start(&["--cron", "0 2 * * 1-5", "--tz", "Europe/Berlin"]);
     for (job, code) in [("true", 0), ("exit_with 3", 3)] {
-        let objects = yaml(&desk.reader, &desk.snippet("kubernetes", job));
+        let objects = yaml(&snippets.reader, &snippets.snippet("kubernetes", job));
         let [secret, cron_job] = &objects[..] else {
             panic!("{objects:#?}")
         };
@@ -223,15 +229,15 @@ fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
         let container = &pod["containers"][0];
         assert!(container["name"].is_string() && container["image"].is_string());
         let environment = container["env"].as_array().unwrap();
-        let of_secret = &environment[0]["valueFrom"]["secretKeyRef"];
-        assert_eq!(of_secret["name"], secret["metadata"]["name"]);
-        let url = &secret["stringData"][of_secret["key"].as_str().unwrap()];
+        let secret_ref = &environment[0]["valueFrom"]["secretKeyRef"];
+        assert_eq!(secret_ref["name"], secret["metadata"]["name"]);
+        let url = &secret["stringData"][secret_ref["key"].as_str().unwrap()];
 
         let command = container["command"].as_array().unwrap().iter();
         let words = command.chain(container["args"].as_array().unwrap());
         let words: Vec<&str> = words.map(|word| word.as_str().unwrap()).collect();
         let script = format!("exit_with() {{ return $1; }}\n{}", words[2]);
-        let plan = desk.reader.plan(words[0]).args([words[1], &script]);
+        let plan = snippets.reader.plan(words[0]).args([words[1], &script]);
         let plan = plan.env(
             environment[0]["name"].as_str().unwrap(),
             url.as_str().unwrap(),
@@ -241,16 +247,16 @@ fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
             format!("pod-{code}"),
         );
         assert_eq!(plan.command().status().unwrap().code(), Some(code));
-        desk.heard(&[&format!("exit {code}"), "start"]);
+        snippets.heard(&[&format!("exit {code}"), "start"]);
     }
 }
 
 #[test]
 fn the_github_workflow_is_valid_and_its_commands_ping() {
-    let desk = Desk::start(&["--cron", "0 2 * * *"]);
-    let text = desk.snippet("github-actions", "true");
-    let workflow = yaml(&desk.reader, &text).remove(0);
-    // YAML 1.1 takes the key `on` for a truth value.
+    let snippets = Desk::start(&["--cron", "0 2 * * *"]);
+    let text = snippets.snippet("github-actions", "true");
+    let workflow = yaml(&snippets.reader, &text).remove(0);
+    // YAML 1.1 parses the key `on` as a boolean.
     assert_eq!(workflow["true"]["schedule"][0]["cron"], "0 2 * * *");
     let job = &workflow["jobs"]["job"];
     assert!(job["runs-on"].is_string() && job["timeout-minutes"].is_number());
@@ -262,14 +268,14 @@ fn the_github_workflow_is_valid_and_its_commands_ping() {
     let pinging = steps.iter().filter_map(|step| step["run"].as_str());
     let pinging: Vec<&str> = pinging.filter(|run| run.contains("$VIGILMON")).collect();
     for command in &pinging {
-        let plan = desk
+        let plan = snippets
             .reader
             .plan("sh")
             .args(["-c", command])
             .env("VIGILMON", &url);
         assert!(plan.env("RID", "1-1").command().status().unwrap().success());
     }
-    desk.heard(&["fail", "success", "start"]);
+    snippets.heard(&["fail", "success", "start"]);
     let ends: Vec<&str> = steps
         .iter()
         .filter_map(|step| step["if"].as_str())
@@ -277,23 +283,24 @@ fn the_github_workflow_is_valid_and_its_commands_ping() {
     assert_eq!(ends, ["success()", "failure() || cancelled()"]);
 }
 
-/// Makes the job of a snippet in Python fail.
+/// Makes the job of a Python snippet fail.
 const FAILS: &str = "\ndef job() -> None:\n    raise RuntimeError('out of space')\n";
 
 #[test]
 fn the_python_snippets_ping_on_success_and_failure() {
-    let desk = Desk::start(&["--every", "25h"]);
+    let snippets = Desk::start(&["--every", "25h"]);
     for tool in ["httpx", "requests"] {
-        desk.copy(tool, "true", "job.py");
-        let done = desk.run("python", &["job.py"]);
+        snippets.copy(tool, "true", "job.py");
+        let done = snippets.run("python", &["job.py"]);
         assert_eq!(done.code, 0, "{done:#?}");
-        desk.heard(&["success", "start"]);
-        let (program, main) = split_at_main(&desk.snippet(tool, "true"));
-        desk.reader
+        snippets.heard(&["success", "start"]);
+        let (program, main) = split_at_main(&snippets.snippet(tool, "true"));
+        snippets
+            .reader
             .write("job.py", &format!("{program}{FAILS}{main}"));
-        let done = desk.run("python", &["job.py"]);
+        let done = snippets.run("python", &["job.py"]);
         assert_eq!(done.code, 1, "the error goes on: {done:#?}");
-        desk.heard(&["fail", "start"]);
+        snippets.heard(&["fail", "start"]);
     }
 }
 
@@ -302,7 +309,7 @@ fn split_at_main(program: &str) -> (String, String) {
     (program[..at].to_owned(), program[at..].to_owned())
 }
 
-/// Runs the one job of the scheduler of `job.py` now instead of at its time, and ends it.
+/// Runs the APScheduler job of `job.py` immediately, then stops the scheduler.
 const RUNS_NOW: &str = "
 import datetime, threading
 from apscheduler import events
@@ -314,7 +321,7 @@ scheduler.add_listener(end, events.EVENT_JOB_EXECUTED | events.EVENT_JOB_ERROR)
 scheduler.start()
 ";
 
-/// Runs the task of `job.py` in this process, and holds the schedule against the tasks.
+/// Looks up the Celery task that `job.py` schedules, and runs it in-process.
 const RUNS_HERE: &str = "
 import job
 (entry,) = job.app.conf.beat_schedule.values()
@@ -325,39 +332,39 @@ task.apply(throw=True)
 
 #[test]
 fn the_python_scheduler_snippets_run_the_job_and_ping() {
-    let desk = Desk::start(&["--cron", "*/5 8-18 * * 1-5", "--tz", "Europe/Berlin"]);
-    for (tool, runs) in [("apscheduler", RUNS_NOW), ("celery", RUNS_HERE)] {
-        desk.copy(tool, "true", "job.py");
-        let done = desk.run("python", &["-c", runs]);
+    let snippets = Desk::start(&["--cron", "*/5 8-18 * * 1-5", "--tz", "Europe/Berlin"]);
+    for (tool, script) in [("apscheduler", RUNS_NOW), ("celery", RUNS_HERE)] {
+        snippets.copy(tool, "true", "job.py");
+        let done = snippets.run("python", &["-c", script]);
         assert_eq!(done.code, 0, "{tool}: {done:#?}");
-        desk.heard(&["success", "start"]);
-        let failing = desk.snippet(tool, "true").replace(
+        snippets.heard(&["success", "start"]);
+        let failing = snippets.snippet(tool, "true").replace(
             "print(\"Replace this with your job.\")",
             "raise RuntimeError('out of space')",
         );
-        desk.reader.write("job.py", &failing);
-        let _ = desk.run("python", &["-c", runs]);
-        desk.heard(&["fail", "start"]);
+        snippets.reader.write("job.py", &failing);
+        let _ = snippets.run("python", &["-c", script]);
+        snippets.heard(&["fail", "start"]);
     }
 }
 
 #[test]
 fn the_javascript_snippet_pings_on_success_and_failure() {
-    let desk = Desk::start(&["--every", "25h", "--post-only"]);
-    desk.copy("node", "true", "heartbeat.mjs");
-    let done = desk.run("node", &["heartbeat.mjs"]);
+    let snippets = Desk::start(&["--every", "25h", "--post-only"]);
+    snippets.copy("node", "true", "heartbeat.mjs");
+    let done = snippets.run("node", &["heartbeat.mjs"]);
     assert_eq!(done.code, 0, "{done:#?}");
-    desk.heard(&["success", "start"]);
-    let failing = desk.snippet("node", "true").replace(
+    snippets.heard(&["success", "start"]);
+    let failing = snippets.snippet("node", "true").replace(
         "console.log(\"Replace this with your job.\");",
         "throw new Error(\"out of space\");",
     );
-    desk.reader.write("heartbeat.mjs", &failing);
-    assert_eq!(desk.run("node", &["heartbeat.mjs"]).code, 1);
-    desk.heard(&["fail", "start"]);
+    snippets.reader.write("heartbeat.mjs", &failing);
+    assert_eq!(snippets.run("node", &["heartbeat.mjs"]).code, 1);
+    snippets.heard(&["fail", "start"]);
 }
 
-/// Says whether a file is Go.
+/// Fails unless `main.go` is syntactically valid.
 const PARSES_GO: &str = "
 import sys, tree_sitter, tree_sitter_go
 parser = tree_sitter.Parser(tree_sitter.Language(tree_sitter_go.language()))
@@ -366,41 +373,41 @@ sys.exit('no Go' if parser.parse(open('main.go', 'rb').read()).root_node.has_err
 
 #[test]
 fn the_go_snippet_is_valid() {
-    let desk = Desk::start(&["--every", "25h"]);
-    desk.copy("go", "true", "main.go");
-    desk.reader.must("python", &["-c", PARSES_GO]);
-    let broken = desk
+    let snippets = Desk::start(&["--every", "25h"]);
+    snippets.copy("go", "true", "main.go");
+    snippets.reader.must("python", &["-c", PARSES_GO]);
+    let broken = snippets
         .snippet("go", "true")
         .replacen("func main() {", "func main( {", 1);
-    desk.reader.write("main.go", &broken);
-    assert_eq!(desk.run("python", &["-c", PARSES_GO]).code, 1);
+    snippets.reader.write("main.go", &broken);
+    assert_eq!(snippets.run("python", &["-c", PARSES_GO]).code, 1);
 }
 
 #[test]
 fn the_rust_snippet_pings_on_success_and_failure() {
-    let desk = Desk::start(&["--every", "25h"]);
+    let snippets = Desk::start(&["--every", "25h"]);
     let crates = Crates::of_this_suite();
-    let works = desk.snippet("rust", "true");
+    let works = snippets.snippet("rust", "true");
     let fails = works.replace(
         "    Ok(())\n}\n\n#[tokio",
         "    Err(\"out of space\".into())\n}\n\n#[tokio",
     );
     assert_ne!(works, fails);
-    for (name, text, code, said) in [
+    for (name, text, code, expected) in [
         ("works", works, 0, ["success", "start"]),
         ("fails", fails, 1, ["fail", "start"]),
     ] {
         let file = format!("{name}.rs");
-        desk.reader.write(&file, &text);
-        crates.compile(desk.reader.folder(), &file);
-        let program = desk.reader.folder().join(name);
+        snippets.reader.write(&file, &text);
+        crates.compile(snippets.reader.folder(), &file);
+        let program = snippets.reader.folder().join(name);
         let done = Command::new(program).output().unwrap();
         assert_eq!(done.status.code(), Some(code), "{done:?}");
-        desk.heard(&said);
+        snippets.heard(&expected);
     }
 }
 
-/// The workspace's own builds of the crates that the snippet in Rust needs.
+/// The workspace's builds of the Rust snippet's dependencies.
 struct Crates(Vec<(String, String)>);
 
 impl Crates {
@@ -429,13 +436,13 @@ impl Crates {
             .args(["--edition", "2024", file]);
         for (name, path) in &self.0 {
             compiler.args(["--extern", &format!("{name}={path}")]);
-            let beside = Path::new(path).parent().unwrap();
+            let directory = Path::new(path).parent().unwrap();
             compiler
                 .arg("-L")
-                .arg(format!("dependency={}", beside.display()));
+                .arg(format!("dependency={}", directory.display()));
         }
         let done = compiler.output().unwrap();
-        let said = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success(), "{said}");
+        let stderr = String::from_utf8_lossy(&done.stderr);
+        assert!(done.status.success(), "{stderr}");
     }
 }

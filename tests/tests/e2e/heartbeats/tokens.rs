@@ -15,10 +15,10 @@ const SECOND: &str = "Zy9xWv8uTs7rQp6oNm5lKj4iHg3fEd2c";
 const IN_USE: &str = "the ping token is already in use";
 
 /// Runs a command on a file of heartbeats with these names and tokens.
-fn run(ward: &Ward, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
+fn run(fixture: &Ward, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
     let entry = |(name, token): &(&str, &str)| json!({ "name": name, "every": "1h", "token": token, "labels": { "set": "a" } });
     let file = json!({ "heartbeats": tokens.iter().map(entry).collect::<Vec<_>>() });
-    fs::write(ward.up.folder().join("jobs.json"), file.to_string()).unwrap();
+    fs::write(fixture.up.folder().join("jobs.json"), file.to_string()).unwrap();
     let done = cli.run(&words(&format!("{command} -f jobs.json")));
     for (_, token) in tokens.iter().filter(|(_, token)| *token != "keep") {
         assert!(
@@ -30,8 +30,8 @@ fn run(ward: &Ward, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
 }
 
 #[track_caller]
-fn apply(ward: &Ward, cli: &Cli, tokens: &[(&str, &str)]) -> Done {
-    let done = run(ward, cli, "apply", tokens);
+fn apply(fixture: &Ward, cli: &Cli, tokens: &[(&str, &str)]) -> Done {
+    let done = run(fixture, cli, "apply", tokens);
     assert_eq!(done.code, 0, "{done:#?}");
     done
 }
@@ -41,17 +41,20 @@ fn assert_rejected(done: &Done, cause: &str) {
     assert!(done.code != 0 && done.err.contains(cause), "{done:#?}");
 }
 
-fn url(ward: &Ward, token: &str) -> String {
-    ward.up.url(&format!("/ping/{token}"))
+fn url(fixture: &Ward, token: &str) -> String {
+    fixture.up.url(&format!("/ping/{token}"))
 }
 
 #[test]
 fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
-    let ward = Ward::start();
-    let (cli, both) = (&ward.cli, [("backup", FIRST), ("report", SECOND)]);
-    apply(&ward, cli, &both);
-    assert_eq!(apply(&ward, cli, &both).out, "no changes\n");
-    assert_eq!(apply(&ward, cli, &[("backup", "keep")]).out, "no changes\n");
+    let fixture = Ward::start();
+    let (cli, both) = (&fixture.cli, [("backup", FIRST), ("report", SECOND)]);
+    apply(&fixture, cli, &both);
+    assert_eq!(apply(&fixture, cli, &both).out, "no changes\n");
+    assert_eq!(
+        apply(&fixture, cli, &[("backup", "keep")]).out,
+        "no changes\n"
+    );
     for (name, token) in both {
         for (query, signal) in [
             ("?status=up&msg=OK&ping=", "success"),
@@ -60,32 +63,32 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
             ("?status=pending", "fail"),
             ("?status=&s=1", "success"),
         ] {
-            let response = asked(&ward.up.url(&format!("/api/push/{token}{query}")));
+            let response = asked(&fixture.up.url(&format!("/api/push/{token}{query}")));
             assert_eq!((response.status, &*response.body), (200, r#"{"ok":true}"#));
-            assert_eq!(signals(&ward.show(name))[0], signal, "{query}");
+            assert_eq!(signals(&fixture.show(name))[0], signal, "{query}");
         }
     }
-    let unknown = asked(&ward.up.url("/api/push/0123456789"));
+    let unknown = asked(&fixture.up.url("/api/push/0123456789"));
     assert!(unknown.status == 404 && unknown.body.contains(r#""ok":false"#));
 
     // The file overrides a rotation, with a warning.
     let rotated = cli.ok(&words("heartbeat rotate backup"));
-    let restored = apply(&ward, cli, &both);
+    let restored = apply(&fixture, cli, &both);
     assert!(restored.out.contains("token"), "{restored:#?}");
     assert!(
         restored.err.contains("invalidates the current ping URL"),
         "{restored:#?}"
     );
     assert_eq!(asked(rotated.trim()).status, 404);
-    ping(&url(&ward, FIRST));
+    ping(&url(&fixture, FIRST));
 
     cli.ok(&words("heartbeat edit backup --ping-token edited.token"));
-    ping(&url(&ward, "edited.token"));
-    assert_eq!(asked(&url(&ward, FIRST)).status, 404);
-    let added = ward.add("sync", &["--every", "1h", "--ping-token", FIRST]);
-    assert_eq!(added, url(&ward, FIRST));
+    ping(&url(&fixture, "edited.token"));
+    assert_eq!(asked(&url(&fixture, FIRST)).status, 404);
+    let added = fixture.add("sync", &["--every", "1h", "--ping-token", FIRST]);
+    assert_eq!(added, url(&fixture, FIRST));
 
-    let rest = Rest::admin(&ward.up);
+    let rest = Rest::admin(&fixture.up);
     let spec = json!({ "every_seconds": 60, "token": FIRST });
     let taken = rest.post("/heartbeats", &json!({ "name": "other", "spec": spec }));
     assert_eq!(taken.invalid_keys(), ["spec.token"]);
@@ -94,7 +97,7 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
         &json!({ "spec": { "token": "patched-token" } }),
     );
     assert!(!patched.data(200).to_string().contains("patched-token"));
-    ping(&url(&ward, "patched-token"));
+    ping(&url(&fixture, "patched-token"));
 
     let audit = cli.rows(&["audit"]);
     let rotations = audit
@@ -112,11 +115,11 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
 
 #[test]
 fn a_token_belongs_to_one_heartbeat_in_all_projects() {
-    let mut ward = Ward::start();
-    let api_token = add_project(&ward.cli, "acme", "");
-    let acme = ward.up.cli().env("VIGILMON_TOKEN", &api_token);
-    apply(&ward, &ward.cli, &[("payroll", "default-token")]);
-    apply(&ward, &acme, &[("backup", FIRST), ("report", SECOND)]);
+    let mut fixture = Ward::start();
+    let api_token = add_project(&fixture.cli, "acme", "");
+    let acme = fixture.up.cli().env("VIGILMON_TOKEN", &api_token);
+    apply(&fixture, &fixture.cli, &[("payroll", "default-token")]);
+    apply(&fixture, &acme, &[("backup", FIRST), ("report", SECOND)]);
     for command in ["apply", "apply --dry-run"] {
         for (cli, tokens, cause) in [
             (&acme, &[("a", "default-token")][..], IN_USE),
@@ -124,9 +127,9 @@ fn a_token_belongs_to_one_heartbeat_in_all_projects() {
             (&acme, &[("a", "same-token"), ("b", "same-token")], IN_USE),
             (&acme, &[("a", "s3cret")], "too short"),
             (&acme, &[("a", "keep")], "no ping token to keep"),
-            (&ward.cli, &[("a", FIRST)], IN_USE),
+            (&fixture.cli, &[("a", FIRST)], IN_USE),
         ] {
-            let done = run(&ward, cli, command, tokens);
+            let done = run(&fixture, cli, command, tokens);
             assert_rejected(&done, cause);
             let owners = ["payroll", "backup", "acme"];
             assert!(!owners.iter().any(|it| done.err.contains(it)), "{done:#?}");
@@ -136,20 +139,20 @@ fn a_token_belongs_to_one_heartbeat_in_all_projects() {
     assert_rejected(&acme.run(&add), IN_USE);
 
     // One file can swap tokens, and move one from a pruned heartbeat.
-    apply(&ward, &acme, &[("backup", SECOND), ("report", FIRST)]);
+    apply(&fixture, &acme, &[("backup", SECOND), ("report", FIRST)]);
     let moved = [("backup", SECOND), ("renamed", FIRST)];
-    ping(&url(&ward, SECOND));
+    ping(&url(&fixture, SECOND));
     assert_eq!(
-        run(&ward, &acme, "apply --prune --label set=a", &moved).code,
+        run(&fixture, &acme, "apply --prune --label set=a", &moved).code,
         0
     );
-    ping(&url(&ward, FIRST));
+    ping(&url(&fixture, FIRST));
     for name in ["backup", "renamed"] {
         assert_eq!(acme.json(&["heartbeat", "show", name])["pings"], 1);
     }
 
     // The text of an API token is an ordinary ping token, and removing it revokes nothing.
-    apply(&ward, &acme, &[("a", api_token.as_str())]);
+    apply(&fixture, &acme, &[("a", api_token.as_str())]);
     acme.ok(&words("heartbeat remove a"));
 
     let guesses: Vec<_> = (0..1100)
@@ -160,13 +163,13 @@ fn a_token_belongs_to_one_heartbeat_in_all_projects() {
         .map(|(name, token)| (&**name, &**token))
         .collect();
     assert_rejected(
-        &run(&ward, &acme, "diff", &guesses),
+        &run(&fixture, &acme, "diff", &guesses),
         "new ping tokens per minute",
     );
 
-    ward.up.stop();
-    ward.up.start_again(&Options::coordinator());
+    fixture.up.stop();
+    fixture.up.start_again(&Options::coordinator());
     for token in [FIRST, SECOND, "default-token"] {
-        ping(&url(&ward, token));
+        ping(&url(&fixture, token));
     }
 }

@@ -24,7 +24,7 @@ fn names(rows: &[Value]) -> Vec<&str> {
         .collect()
 }
 
-/// Runs `restore`; its exit code and what it said.
+/// Runs `restore` and returns its exit code and standard error.
 pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, String) {
     let mut args = vec![Path::new("restore"), Path::new("--data"), data, file];
     if let Some(keys) = keys {
@@ -35,58 +35,58 @@ pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, St
         .command()
         .output()
         .expect("the coordinator can be started");
-    let said = String::from_utf8_lossy(&done.stderr).into_owned();
-    (done.status.code().unwrap_or(-1), said)
+    let stderr = String::from_utf8_lossy(&done.stderr).into_owned();
+    (done.status.code().unwrap_or(-1), stderr)
 }
 
 #[test]
 fn a_restored_coordinator_resumes_from_the_backed_up_state() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (site, other) = (Target::start(), Target::start());
-    scene.watch("site", &site.url(), &[]);
-    scene.watch("other", &other.url(), &annotations::FLAGS);
+    fixture.watch("site", &site.url(), &[]);
+    fixture.watch("other", &other.url(), &annotations::FLAGS);
     fail_in_two_regions(&other);
-    let past = compared_incident(&scene.cli, "other");
+    let past = compared_incident(&fixture.cli, "other");
     other.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "other");
-    let why = ["incident", "why", past["id"].as_str().unwrap()];
-    let explanation = scene.cli.ok(&why);
+    fixture.wait_for("incident.resolved", "other");
+    let why_args = ["incident", "why", past["id"].as_str().unwrap()];
+    let explanation = fixture.cli.ok(&why_args);
     for part in ["Region comparison", "Description", "Runbook"] {
         assert!(explanation.contains(part), "{explanation}");
     }
-    scene.cli.ok(&["route", "add", "all", "--to", HOOK]);
+    fixture.cli.ok(&["route", "add", "all", "--to", HOOK]);
     site.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
-    let audit = scene.cli.rows(&["audit"]);
-    let told = scene.cli.json(&["backup", file.to_str().unwrap()]);
-    assert_eq!(told["bytes"], fs::metadata(&file).unwrap().len());
+    let audit = fixture.cli.rows(&["audit"]);
+    let summary = fixture.cli.json(&["backup", file.to_str().unwrap()]);
+    assert_eq!(summary["bytes"], fs::metadata(&file).unwrap().len());
     let mode = fs::metadata(&file).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode, 0o600);
     let bytes = fs::read(&file).unwrap();
-    let key = fs::read(scene.up.data().join("secret.key")).unwrap();
+    let key = fs::read(fixture.up.data().join("secret.key")).unwrap();
     let holds = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
     assert!(!holds(key.trim_ascii()), "the key is not in it");
     assert!(
-        !holds(scene.receiver.url(HOOK).as_bytes()),
+        !holds(fixture.receiver.url(HOOK).as_bytes()),
         "secrets stay sealed"
     );
-    scene.cli.ok(&["monitor", "remove", "other"]);
+    fixture.cli.ok(&["monitor", "remove", "other"]);
 
     let into = tempfile::tempdir().unwrap();
     let data = into.path().join("data");
-    let (code, said) = restore(&file, &data, Some(&scene.up.data()));
-    assert_eq!(code, 0, "{said}");
+    let (code, stderr) = restore(&file, &data, Some(&fixture.up.data()));
+    assert_eq!(code, 0, "{stderr}");
     assert!(
-        said.contains(
+        stderr.contains(
             "restored 3 monitors, 0 heartbeats, 2 channels, 1 route, 0 status pages and 1 open incident "
         ),
-        "{said}"
+        "{stderr}"
     );
-    let token = fs::read_to_string(scene.up.data().join("context.toml")).unwrap();
+    let token = fs::read_to_string(fixture.up.data().join("context.toml")).unwrap();
     fs::write(data.join("context.toml"), token).unwrap();
-    drop(scene.up);
+    drop(fixture.up);
 
     let up = Up::start_in(into, &Options::new());
     let cli = up.cli();
@@ -95,7 +95,7 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
         ["other", "site", "witness"]
     );
     assert_eq!(names(&cli.rows(&["route", "list"])), ["all"]);
-    assert_eq!(cli.ok(&why), explanation);
+    assert_eq!(cli.ok(&why_args), explanation);
     assert!(!audit.is_empty() && cli.rows(&["audit"]).ends_with(&audit));
     let restored = cli.json(&["monitor", "show", "other"]);
     for field in ["description", "runbook_url"] {
@@ -105,19 +105,21 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     assert_eq!(open[0]["id"], opened.incident());
     other.wait_for_hits(&REGIONS, 1, SOON);
     site.behave(Behaviour::status(200));
-    let resolved = scene.receiver.wait_for(HOOK, "its end", SOON, |delivery| {
-        delivery.kind() == "incident.resolved" && delivery.monitor() == "site"
-    });
+    let resolved = fixture
+        .receiver
+        .wait_for(HOOK, "its end", SOON, |delivery| {
+            delivery.kind() == "incident.resolved" && delivery.monitor() == "site"
+        });
     assert_eq!(resolved.incident(), opened.incident());
-    let openings = scene.receiver.messages(HOOK).into_iter();
+    let openings = fixture.receiver.messages(HOOK).into_iter();
     let openings = openings.filter(|d| d.kind() == "incident.opened" && d.monitor() == "site");
     assert_eq!(
         openings.count(),
         1,
         "what was told before is not told again"
     );
-    let (code, said) = restore(&file, &up.data(), Some(&up.data()));
-    assert!(code == 1 && said.contains("is not empty"), "{said}");
+    let (code, stderr) = restore(&file, &up.data(), Some(&up.data()));
+    assert!(code == 1 && stderr.contains("is not empty"), "{stderr}");
 }
 
 #[test]
@@ -125,7 +127,7 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     let up = Up::start(&Options::new().args(&["--regions", "us-east"]));
     up.cli()
         .ok(&["monitor", "add", "site", "--http", "http://127.0.0.1:9/"]);
-    let stranger = Up::start(&Options::new().args(&["--regions", "us-east"]));
+    let other = Up::start(&Options::new().args(&["--regions", "us-east"]));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
     up.cli().ok(&["backup", file.to_str().unwrap()]);
@@ -133,14 +135,14 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     assert!(stdout.out.starts_with("vigilmon backup 1\n"), "{stdout:#?}");
     let whole = fs::read(&file).unwrap();
     let data = folder.path().join("data");
-    let refused = |file: &Path, keys: Option<&Path>, why: &str| {
-        let (code, said) = restore(file, &data, keys);
-        assert!(code == 1 && said.contains(why), "{said}");
+    let refused = |file: &Path, keys: Option<&Path>, cause: &str| {
+        let (code, stderr) = restore(file, &data, keys);
+        assert!(code == 1 && stderr.contains(cause), "{stderr}");
         assert!(!data.exists(), "nothing was written");
     };
     let damaged = folder.path().join("damaged");
     fs::write(&damaged, &whole[..whole.len() - 40]).unwrap();
-    let (own, strange) = (up.data(), stranger.data());
+    let (own, foreign) = (up.data(), other.data());
     refused(&damaged, Some(&own), "is corrupt");
     let mut flipped = whole.clone();
     flipped[whole.len() / 2] ^= 1;
@@ -150,13 +152,13 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     refused(&file, None, "use --keys to specify");
     refused(
         &file,
-        Some(&strange),
+        Some(&foreign),
         "the secret.key that was in use at backup time",
     );
     fs::copy(own.join("secret.key"), folder.path().join("secret.key")).unwrap();
     let beside = folder.path().join("beside");
-    let (code, said) = restore(&file, &beside, None);
-    assert_eq!(code, 0, "{said}");
+    let (code, stderr) = restore(&file, &beside, None);
+    assert_eq!(code, 0, "{stderr}");
     assert!(beside.join("secret.key").exists());
     let nowhere = up.cli().run(&["backup", "/nowhere/backup"]);
     assert!(
@@ -167,17 +169,18 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
 
 #[test]
 fn doctor_reports_problems_and_sets_the_exit_code() {
-    let mut scene = Scene::with_email();
-    let well = scene.cli.run(&["doctor"]);
-    assert_eq!(well.code, 0, "{well:#?}");
+    let mut fixture = Scene::with_email();
+    let healthy = fixture.cli.run(&["doctor"]);
+    assert_eq!(healthy.code, 0, "{healthy:#?}");
     assert!(
-        well.out
+        healthy
+            .out
             .contains("ok    mail        the SMTP server is reachable"),
-        "{well:#?}"
+        "{healthy:#?}"
     );
     assert!(
-        well.out.lines().all(|line| line.chars().count() <= 80),
-        "{well:#?}"
+        healthy.out.lines().all(|line| line.chars().count() <= 80),
+        "{healthy:#?}"
     );
     let add = [
         "monitor",
@@ -188,11 +191,11 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         "--regions",
         "eu-north",
     ];
-    scene.cli.ok(&["region", "add", "eu-north"]);
-    scene.cli.ok(&add);
-    scene.mail.as_mut().unwrap().stop();
+    fixture.cli.ok(&["region", "add", "eu-north"]);
+    fixture.cli.ok(&add);
+    fixture.mail.as_mut().unwrap().stop();
     let found = || -> Vec<Value> {
-        let done = scene.cli.run(&["doctor", "-o", "json"]);
+        let done = fixture.cli.run(&["doctor", "-o", "json"]);
         assert_eq!(done.code, 1, "{done:#?}");
         serde_json::from_str(&done.out).unwrap()
     };

@@ -27,7 +27,7 @@ fn folder() -> TempDir {
     TempDir::with_prefix("vigilmon-daemons-").unwrap()
 }
 
-/// What a program says and how it ends.
+/// Runs a binary and returns its exit code and standard error.
 fn run(program: &str, arguments: &[&str]) -> (Option<i32>, String) {
     let done = Plan::new(programs::vigilmon(program))
         .args(arguments)
@@ -92,14 +92,14 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
         "one region is no quorum"
     );
     target.behave(Behaviour::status(503));
-    let opened = receiver.wait_for(HOOK, "the alert", SOON, |told| {
-        told.kind() == "incident.opened"
+    let opened = receiver.wait_for(HOOK, "the alert", SOON, |message| {
+        message.kind() == "incident.opened"
     });
     let link = opened.body["data"]["incident"]["url"].as_str().unwrap();
     assert!(link.starts_with("https://status.example.org/"), "{link}");
     target.behave(Behaviour::well());
-    receiver.wait_for(HOOK, "the recovery", SOON, |told| {
-        told.kind() == "incident.resolved"
+    receiver.wait_for(HOOK, "the recovery", SOON, |message| {
+        message.kind() == "incident.resolved"
     });
 
     let regions = cli.rows(&["region", "list"]);
@@ -113,8 +113,8 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     assert_eq!(agents[0].process().wait(ENDS_WITHIN).code(), Some(0));
     wait::until_a_command_says("the agent is away", SOON, || {
         let rows = cli.rows(&["agent", "list"]);
-        let away = rows.iter().find(|row| row["region"] == "us-east");
-        away.is_some_and(|row| row["state"] != "connected")
+        let stopped = rows.iter().find(|row| row["region"] == "us-east");
+        stopped.is_some_and(|row| row["state"] != "connected")
     });
 }
 
@@ -132,15 +132,18 @@ fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
         &["--config", config][..],
         &["--config", config, "--check-config"],
     ] {
-        let (code, said) = run("vigilmon-coordinator", arguments);
-        assert_eq!(code, Some(2), "{said}");
-        for wrong in [
+        let (code, stderr) = run("vigilmon-coordinator", arguments);
+        assert_eq!(code, Some(2), "{stderr}");
+        for expected in [
             ":3: http.listen",
             ":4: http.port",
             ":6: grpc.listen",
             "3 problems",
         ] {
-            assert!(said.contains(wrong), "`{wrong}` is missing in:\n{said}");
+            assert!(
+                stderr.contains(expected),
+                "`{expected}` is missing in:\n{stderr}"
+            );
         }
     }
     fs::write(
@@ -148,39 +151,46 @@ fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
         "coordinator = [\"http://h\"]\nregion = \"EU\"\ntoken = \"vta_x\"\n",
     )
     .unwrap();
-    let (code, said) = run("vigilmon-agent", &["--config", config, "--check-config"]);
-    assert_eq!(code, Some(2), "{said}");
-    for wrong in [":1: coordinator", ":2: region", ":3: token", "--token-file"] {
-        assert!(said.contains(wrong), "`{wrong}` is missing in:\n{said}");
+    let (code, stderr) = run("vigilmon-agent", &["--config", config, "--check-config"]);
+    assert_eq!(code, Some(2), "{stderr}");
+    for expected in [":1: coordinator", ":2: region", ":3: token", "--token-file"] {
+        assert!(
+            stderr.contains(expected),
+            "`{expected}` is missing in:\n{stderr}"
+        );
     }
-    let (code, said) = run("vigilmon-agent", &["--config", "/nowhere/agent.toml"]);
-    assert_eq!(code, Some(2), "{said}");
+    let (code, stderr) = run("vigilmon-agent", &["--config", "/nowhere/agent.toml"]);
+    assert_eq!(code, Some(2), "{stderr}");
     assert!(
-        said.contains("/nowhere/agent.toml: cannot read the file"),
-        "{said}"
+        stderr.contains("/nowhere/agent.toml: cannot read the file"),
+        "{stderr}"
     );
 
     fs::write(&file, "data_dir = \"made\"\n").unwrap();
-    let (code, said) = run(
+    let (code, stderr) = run(
         "vigilmon-coordinator",
         &["--config", config, "--check-config"],
     );
-    assert_eq!((code, said.as_str()), (Some(0), ""));
+    assert_eq!((code, stderr.as_str()), (Some(0), ""));
     assert!(
         !folder.path().join("made").exists(),
         "a check starts nothing"
     );
 }
 
-/// A certificate that vouches for itself, and its key, written as `cert.pem` and `key.pem`.
+/// Writes a self-signed certificate and its key to `cert.pem` and `key.pem`.
 fn write_certificate(folder: &Path, name: &str) -> reqwest::Certificate {
-    let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
-    fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
-    fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
-    reqwest::Certificate::from_pem(made.cert.pem().as_bytes()).unwrap()
+    let generated = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+    fs::write(
+        folder.join("key.pem"),
+        generated.signing_key.serialize_pem(),
+    )
+    .unwrap();
+    fs::write(folder.join("cert.pem"), generated.cert.pem()).unwrap();
+    reqwest::Certificate::from_pem(generated.cert.pem().as_bytes()).unwrap()
 }
 
-/// Whether a server at this port shows, under this name, a certificate that `trusted` vouches for.
+/// Whether the server on `port` presents a certificate for `name` that chains to `trusted`.
 fn shows(port: u16, name: &str, trusted: &reqwest::Certificate) -> bool {
     let client = reqwest::Client::builder()
         .tls_certs_only([trusted.clone()])
@@ -219,10 +229,10 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         shows(http, name, &first)
     });
     assert!(shows(grpc, name, &first), "agents see it too");
-    let own = fs::read(folder.path().join("data/ca.pem")).unwrap();
-    let own = reqwest::Certificate::from_pem(&own).unwrap();
+    let internal_ca = fs::read(folder.path().join("data/ca.pem")).unwrap();
+    let internal_ca = reqwest::Certificate::from_pem(&internal_ca).unwrap();
     assert!(
-        shows(grpc, "localhost", &own),
+        shows(grpc, "localhost", &internal_ca),
         "and others the coordinator's own"
     );
     let config = file.to_str().unwrap();
@@ -238,14 +248,14 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         shows(http, name, &second)
     });
     assert!(shows(grpc, name, &second) && !shows(http, name, &first));
-    // What is said at `info` is not, with the filter that came with it.
+    // The reloaded filter suppresses this `info` message.
     assert!(!process.log().contains("reloaded"), "{}", process.log());
 
     fs::write(folder.path().join("cert.pem"), "no certificate").unwrap();
     process.signal(Signal::HUP);
-    let refused = "reload failed, keeping the current settings";
+    let reload_error = "reload failed, keeping the current settings";
     wait::until_true("the bad file is refused", SOON, || {
-        process.log().contains(refused)
+        process.log().contains(reload_error)
     });
     assert!(
         process.log().contains("http.tls_cert_file"),
@@ -338,7 +348,8 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
     assert_eq!(health(), Some(1), "nobody is there yet");
     let mut process = plan.start(&folder.path().join("log"));
     let status = |path: &str| {
-        background::get(&format!("http://127.0.0.1:{metrics}{path}")).map(|answer| answer.status)
+        background::get(&format!("http://127.0.0.1:{metrics}{path}"))
+            .map(|response| response.status)
     };
     wait::until_true("it is refused", SOON, || {
         process.must_run();
@@ -348,13 +359,13 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
     assert_eq!(status("/health/ready"), Some(503));
     assert_eq!(health(), Some(0));
 
-    let made = up
+    let generated = up
         .cli()
         .ok(&["agent", "token", "add", "--region", "eu-west"]);
-    fs::write(&token, made).unwrap();
+    fs::write(&token, generated).unwrap();
     process.signal(Signal::HUP);
-    let soon = Duration::from_secs(60);
-    wait::until_true("it is let in", soon, || {
+    let timeout = Duration::from_secs(60);
+    wait::until_true("it is let in", timeout, || {
         status("/health/ready") == Some(200)
     });
     let url = format!("http://127.0.0.1:{metrics}/metrics");

@@ -13,7 +13,8 @@ use vigilmon_common::redact::Secret;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 
-/// Least safe that `systemd-analyze security` may call a unit, in tenths; 10 is its worst.
+/// The highest allowed exposure score of `systemd-analyze security`, in tenths. The worst score is
+/// 10.0.
 const EXPOSURE_TENTHS_MAX: u32 = 20;
 
 fn root() -> &'static Path {
@@ -49,12 +50,12 @@ fn checks(name: &str, file: &Path) {
         .command()
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&done.stderr);
-    assert_eq!(done.status.code(), Some(0), "{said}");
+    let stderr = String::from_utf8_lossy(&done.stderr);
+    assert_eq!(done.status.code(), Some(0), "{stderr}");
 }
 
-/// An example with all that it shows as comments put in force: `#key = …` and `#[section]`, written
-/// without the blank that prose has.
+/// Uncomments the settings of a sample file: `#key = …` and `#[section]`. Prose comments have a
+/// space after the `#`.
 fn in_full(example: &str) -> String {
     let lines = example.lines().map(|line| match line.strip_prefix('#') {
         Some(setting) if setting.starts_with(|c: char| c == '[' || c.is_ascii_lowercase()) => {
@@ -117,12 +118,12 @@ fn systemd_accepts_the_units_and_rates_them_as_hardened() {
             .arg(&file)
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&verified.stderr);
+        let stderr = String::from_utf8_lossy(&verified.stderr);
         assert!(
-            verified.status.success() && said.is_empty(),
-            "{name}: {said}"
+            verified.status.success() && stderr.is_empty(),
+            "{name}: {stderr}"
         );
-        let shut_in = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
+        let security = Command::new(vigilmon_tests::programs::system("systemd-analyze"))
             .args([
                 "security",
                 "--offline=true",
@@ -132,9 +133,9 @@ fn systemd_accepts_the_units_and_rates_them_as_hardened() {
             .output()
             .unwrap();
         assert!(
-            shut_in.status.success(),
+            security.status.success(),
             "{}",
-            String::from_utf8_lossy(&shut_in.stdout)
+            String::from_utf8_lossy(&security.stdout)
         );
     }
 }

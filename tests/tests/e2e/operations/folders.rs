@@ -16,7 +16,7 @@ use crate::scene::SOON;
 
 mod disk_alerts;
 
-/// Room enough to start, and soon filled.
+/// In bytes: enough to start, and quick to fill.
 const SMALL: u64 = 256 << 20;
 
 #[test]
@@ -41,7 +41,7 @@ fn a_data_path_that_is_not_a_directory_is_rejected() {
 
 #[test]
 fn a_data_directory_that_cannot_be_created_is_reported() {
-    // Nobody, root included, may make folders there.
+    // Not even root can create directories in `/sys`.
     let options = Options::new().args(&["--data", "/sys/vigilmon-data"]);
     let folder = tempfile::tempdir().unwrap();
     fails(launch_in(folder.path(), &options), &["/sys/vigilmon-data"]);
@@ -117,8 +117,8 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
         .ok(&["monitor", "add", "site", "--http", "http://127.0.0.1:9/"]);
     up.stop();
     let database = find(&up.data(), "db");
-    let whole = fs::read(&database).unwrap();
-    let mut damaged = whole.clone();
+    let intact = fs::read(&database).unwrap();
+    let mut damaged = intact.clone();
     for byte in damaged.iter_mut().skip(16).step_by(7) {
         *byte ^= 0x5a;
     }
@@ -135,7 +135,7 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
         "nothing was mended or thrown away"
     );
 
-    fs::write(&database, &whole).unwrap();
+    fs::write(&database, &intact).unwrap();
     up.start_again(&Options::new());
     assert_eq!(up.cli().rows(&["monitor", "list"]).len(), 1);
 }
@@ -179,8 +179,8 @@ fn a_missing_ca_is_replaced_only_on_request() {
     for name in ["ca.key", "ca.pem"] {
         fs::remove_file(data.join(name)).unwrap();
         let key = text(&data.join("ca.key"));
-        let named = [key.as_str(), "delete server.pem"];
-        fails(launch_in(up.folder(), &Options::new()), &named);
+        let expected = [key.as_str(), "delete server.pem"];
+        fails(launch_in(up.folder(), &Options::new()), &expected);
         assert!(!data.join("ca.key").exists());
     }
 
@@ -273,9 +273,9 @@ fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
     assert_eq!(valid[0]["name"], "context.toml-3");
 }
 
-/// It ends by itself, not well, and says which of these is in the way.
+/// Asserts that the process exits with an error, without a panic, and logs every `expected` string.
 #[track_caller]
-fn fails(mut process: Process, named: &[&str]) {
+fn fails(mut process: Process, expected: &[&str]) {
     let status = process.wait(SOON + Duration::from_secs(10));
     let log = process.log();
     assert!(
@@ -283,7 +283,7 @@ fn fails(mut process: Process, named: &[&str]) {
         "{status}: {log}"
     );
     assert!(!log.contains("panicked"), "{log}");
-    for word in named {
+    for word in expected {
         assert!(log.contains(word), "{word} is not named: {log}");
     }
 }
@@ -292,7 +292,7 @@ fn text(path: &Path) -> String {
     path.to_str().expect("our paths are UTF-8").to_owned()
 }
 
-/// The file of this name somewhere below a folder.
+/// Searches `folder` recursively for a file with this name.
 #[track_caller]
 fn find(folder: &Path, name: &str) -> std::path::PathBuf {
     let mut folders = vec![folder.to_owned()];

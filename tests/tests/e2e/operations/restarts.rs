@@ -7,9 +7,11 @@ use vigilmon_tests::up::REGIONS;
 
 use crate::scene::{EVERY, SOON, Scene};
 
-/// One test for each named point between a result and its message. The house rules hold the list
-/// against the code. The numbers say how many passages of the point go well after the target broke:
-/// at none it is the first failing result that is hit, later the round or what follows it.
+/// Defines a test for each fault point between a result and its notification. A repository check
+/// compares this list with the code.
+///
+/// Each number is how many hits of the point are skipped after the target fails. With 0, the crash
+/// affects the first failed result. Otherwise it affects the confirmation round or a later step.
 macro_rules! killed_at {
     ($($name:ident: $point:literal $passages:expr,)*) => {$(
         #[test]
@@ -34,94 +36,101 @@ killed_at! {
 
 #[test]
 fn a_restart_with_all_monitors_up_sends_no_notification() {
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
 
-    scene.restart();
-    scene.wait_for_status("site", "up");
-    scene.let_slots_pass(5);
+    fixture.restart();
+    fixture.wait_for_status("site", "up");
+    fixture.let_slots_pass(5);
 
-    assert_eq!(scene.messages(), 0);
-    assert_eq!(scene.cli.rows(&["incident", "list"]).len(), 0);
+    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
 
 #[test]
 fn a_restart_during_an_incident_repeats_no_alert_and_the_recovery_is_notified() {
-    let mut scene = Scene::start();
+    let mut fixture = Scene::start();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
 
-    scene.restart();
+    fixture.restart();
     target.wait_for_hits(&REGIONS, 5, EVERY * 40);
-    assert_eq!(scene.told("site"), ["incident.opened"]);
-    assert_eq!(scene.cli.rows(&["incident", "list", "--open"]).len(), 1);
+    assert_eq!(fixture.told("site"), ["incident.opened"]);
+    assert_eq!(fixture.cli.rows(&["incident", "list", "--open"]).len(), 1);
 
     target.behave(Behaviour::well());
-    let resolved = scene.wait_for("incident.resolved", "site");
+    let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
-    scene.let_slots_pass(3);
-    assert_eq!(scene.told("site"), ["incident.opened", "incident.resolved"]);
+    fixture.let_slots_pass(3);
+    assert_eq!(
+        fixture.told("site"),
+        ["incident.opened", "incident.resolved"]
+    );
 }
 
 #[test]
 fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     target.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "site");
+    fixture.wait_for("incident.resolved", "site");
 
-    let before = scene.cli.ok(&["incident", "why", opened.incident()]);
+    let before = fixture.cli.ok(&["incident", "why", opened.incident()]);
     for region in REGIONS {
         assert!(
             before.contains(region),
             "every assigned region is named: {before}"
         );
     }
-    scene.cli.ok(&[
+    fixture.cli.ok(&[
         "monitor", "edit", "site", "--quorum", "all", "--label", "team=web",
     ]);
-    scene.restart();
+    fixture.restart();
     assert_eq!(
-        scene.cli.ok(&["incident", "why", opened.incident()]),
+        fixture.cli.ok(&["incident", "why", opened.incident()]),
         before
     );
 }
 
 fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
     for passages in passages {
-        let scene = &mut Scene::with_email_and(|options, folder| {
+        let fixture = &mut Scene::with_email_and(|options, folder| {
             let armed = folder.join("armed");
             options.fault(&format!("{point}:{passages}@{}", armed.display()))
         });
         let target = Target::start();
-        scene.watch("site", &target.url(), &[]);
+        fixture.watch("site", &target.url(), &[]);
 
-        let armed = scene.up.folder().join("armed");
-        // No message is sent before it breaks; of all else there is something all the time.
-        let by_messages = point.ends_with("-send");
-        if by_messages {
+        let armed = fixture.up.folder().join("armed");
+        // Send points are reached only after the failure, so arm them first. All other points are
+        // reached continuously.
+        let is_send_point = point.ends_with("-send");
+        if is_send_point {
             fs::write(&armed, "").unwrap();
         }
         target.behave(Behaviour::status(503));
-        if !by_messages {
+        if !is_send_point {
             fs::write(&armed, "").unwrap();
         }
-        let status = scene.up.process().wait(SOON);
+        let status = fixture.up.process().wait(SOON);
         assert!(!status.success(), "{status}");
 
-        scene.restart();
-        let opened = scene.wait_for("incident.opened", "site");
+        fixture.restart();
+        let opened = fixture.wait_for("incident.opened", "site");
         target.wait_for_hits(&REGIONS, 4, EVERY * 30);
         target.behave(Behaviour::well());
-        let resolved = scene.wait_for("incident.resolved", "site");
+        let resolved = fixture.wait_for("incident.resolved", "site");
         assert_eq!(resolved.incident(), opened.incident());
-        scene.let_slots_pass(3);
-        assert_eq!(scene.told("site"), ["incident.opened", "incident.resolved"]);
+        fixture.let_slots_pass(3);
+        assert_eq!(
+            fixture.told("site"),
+            ["incident.opened", "incident.resolved"]
+        );
     }
 }

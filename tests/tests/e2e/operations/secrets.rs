@@ -8,18 +8,18 @@ use vigilmon_tests::up::REGIONS;
 
 use crate::scene::{HOOK, SOON, Scene};
 
-/// Shows wherever it must not.
+/// A substring of every secret, which reveals leaks.
 const CANARY: &str = "canary5f1c";
 
 #[test]
 fn a_secret_is_used_and_never_shown() {
-    let mut scene = Scene::with_email();
+    let mut fixture = Scene::with_email();
     let target = Target::start();
     let host = target.url().trim_start_matches("http://").to_owned();
     let url = format!("http://user:{CANARY}-password@{host}?key={CANARY}-query");
     let header = format!("X-Key: {CANARY}-header");
-    scene.watch("site", &url, &["--header", &header]);
-    scene.cli.ok(&[
+    fixture.watch("site", &url, &["--header", &header]);
+    fixture.cli.ok(&[
         "channel",
         "add",
         "other",
@@ -41,7 +41,7 @@ fn a_secret_is_used_and_never_shown() {
         body: format!("rejected {CANARY}-password, {CANARY}%2Dquery and {CANARY}-header"),
         ..Behaviour::status(503)
     });
-    let opened = scene.wait_for("incident.opened", "site");
+    let opened = fixture.wait_for("incident.opened", "site");
     let commands: [&[&str]; 9] = [
         &["monitor", "list"],
         &["monitor", "show", "site"],
@@ -54,27 +54,29 @@ fn a_secret_is_used_and_never_shown() {
         &["agent", "list", "-o", "json"],
     ];
     for command in commands {
-        clean(&command.join(" "), &scene.cli.ok(command));
+        clean(&command.join(" "), &fixture.cli.ok(command));
     }
-    let results = scene.cli.ok(&["monitor", "results", "site", "-o", "json"]);
+    let results = fixture
+        .cli
+        .ok(&["monitor", "results", "site", "-o", "json"]);
     assert!(results.contains("rejected …, … and …"), "{results}");
-    for message in scene.receiver.messages(HOOK) {
+    for message in fixture.receiver.messages(HOOK) {
         clean("a webhook", &String::from_utf8_lossy(&message.raw));
     }
-    for mail in scene.mail().messages() {
+    for mail in fixture.mail().messages() {
         clean("a mail", &format!("{mail:?}"));
     }
-    clean("the log", &scene.up.process().log());
-    scene.up.stop();
-    clean_folder(&scene.up.data(), CANARY);
+    clean("the log", &fixture.up.process().log());
+    fixture.up.stop();
+    clean_folder(&fixture.up.data(), CANARY);
 }
 
 #[test]
 fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let (old, new) = (Target::start(), Target::start());
-    scene.watch("site", &old.url(), &["--bearer", CANARY]);
-    let moved = scene
+    fixture.watch("site", &old.url(), &["--bearer", CANARY]);
+    let moved = fixture
         .cli
         .run(&["monitor", "edit", "site", "--http", &new.url()]);
     assert_eq!(moved.code, 0, "{}", moved.err);
@@ -86,8 +88,8 @@ fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
 #[test]
 fn only_the_owner_can_access_the_data_directory() {
     use std::os::unix::fs::PermissionsExt;
-    let scene = Scene::with_email();
-    let data = scene.up.data();
+    let fixture = Scene::with_email();
+    let data = fixture.up.data();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&data), 0o700);
     for name in ["context.toml", "secret.key"] {
@@ -101,9 +103,9 @@ fn only_the_owner_can_access_the_data_directory() {
 
 #[test]
 fn the_user_agent_identifies_vigilmon_and_the_region() {
-    let scene = Scene::with_email();
+    let fixture = Scene::with_email();
     let target = Target::start();
-    scene.watch("site", &target.url(), &[]);
+    fixture.watch("site", &target.url(), &[]);
     target.wait_for_hits(&REGIONS, 1, SOON);
     for hit in target.hits() {
         let agent = hit.headers["user-agent"].to_str().unwrap();
@@ -119,7 +121,7 @@ fn clean(what: &str, text: &str) {
     assert!(!text.contains(CANARY), "{what} shows a secret: {text}");
 }
 
-/// No file below the folder holds it, as text.
+/// Asserts that no file under `folder` contains `secret` in plaintext.
 pub(crate) fn clean_folder(folder: &Path, secret: &str) {
     for entry in fs::read_dir(folder).unwrap().flatten() {
         let path = entry.path();

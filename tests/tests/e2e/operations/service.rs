@@ -12,7 +12,7 @@ use vigilmon_tests::programs;
 
 use crate::scene::SOON;
 
-/// How long the service manager waits for a sign of life.
+/// The service manager's watchdog timeout.
 const WATCHDOG: Duration = Duration::from_secs(8);
 
 struct Manager {
@@ -20,13 +20,13 @@ struct Manager {
 }
 
 impl Manager {
-    fn listen(at: &Path) -> Self {
-        let socket = UnixDatagram::bind(at).unwrap();
+    fn listen(path: &Path) -> Self {
+        let socket = UnixDatagram::bind(path).unwrap();
         socket.set_read_timeout(Some(WATCHDOG)).unwrap();
         Self { socket }
     }
 
-    /// The next message. Signs of life come within the watchdog's time, so something always does.
+    /// Receives the next message. At least a keepalive must arrive within the watchdog timeout.
     fn hear(&self) -> String {
         let mut buffer = [0; 4096];
         let read = self.socket.recv(&mut buffer);
@@ -34,16 +34,16 @@ impl Manager {
         String::from_utf8_lossy(&buffer[..length]).into_owned()
     }
 
-    /// Waits for a message that begins so, through signs of life.
-    fn wait_for(&self, begin: &str) -> String {
+    /// Waits for a message that starts with `prefix`, skipping watchdog keepalives.
+    fn wait_for(&self, prefix: &str) -> String {
         let start = Instant::now();
         loop {
-            let heard = self.hear();
-            if heard.starts_with(begin) {
-                return heard;
+            let message = self.hear();
+            if message.starts_with(prefix) {
+                return message;
             }
-            assert_eq!(heard.trim(), "WATCHDOG=1", "while waiting for {begin}");
-            assert!(start.elapsed() < SOON, "{begin} does not come");
+            assert_eq!(message.trim(), "WATCHDOG=1", "while waiting for {prefix}");
+            assert!(start.elapsed() < SOON, "{prefix} does not come");
         }
     }
 }
@@ -57,7 +57,7 @@ fn watched(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manage
         .env("WATCHDOG_USEC", WATCHDOG.as_micros().to_string())
         .folder(folder)
         .start(&folder.join("log"));
-    // A start may take longer than a sign of life.
+    // Startup may take longer than the watchdog timeout.
     manager.socket.set_read_timeout(Some(SOON)).unwrap();
     assert_eq!(manager.hear().trim(), "READY=1");
     manager.socket.set_read_timeout(Some(WATCHDOG)).unwrap();
@@ -65,7 +65,7 @@ fn watched(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manage
 }
 
 fn lives_reloads_and_stops(mut process: Process, manager: &Manager) {
-    // One at once, and one when half of the time has passed.
+    // One keepalive arrives immediately, and the next after half of the timeout.
     for _ in 0..2 {
         manager.wait_for("WATCHDOG=1");
     }
@@ -91,10 +91,10 @@ fn a_coordinator_reports_its_lifecycle_to_the_service_manager() {
 fn an_agent_reports_its_lifecycle_to_the_service_manager() {
     let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
     std::fs::write(folder.path().join("token"), "vta_nobody").unwrap();
-    let nobody = format!("https://127.0.0.1:{}", ports::free());
+    let closed_url = format!("https://127.0.0.1:{}", ports::free());
     let arguments = [
         "--coordinator",
-        &nobody,
+        &closed_url,
         "--region",
         "eu-west",
         "--name",

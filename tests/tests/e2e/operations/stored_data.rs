@@ -58,7 +58,7 @@ fn unpacked(format: u32) -> TempDir {
     folder
 }
 
-/// Whether what was said before is still so; later versions may add fields.
+/// Whether `now` has all values of `before`. Later versions may add fields.
 fn holds(before: &Value, now: &Value) -> bool {
     match before {
         Value::Object(fields) => fields.iter().all(|(name, value)| holds(value, &now[name])),
@@ -66,11 +66,11 @@ fn holds(before: &Value, now: &Value) -> bool {
     }
 }
 
-/// Every object is there, and every field that stands still says the same.
+/// Asserts that every object still exists and is unchanged, except for the `LIVE` fields.
 #[track_caller]
 fn same_objects(before: &Value, now: &[Value]) {
     for row in before.as_array().unwrap() {
-        let found = now.iter().find(|one| one["id"] == row["id"]);
+        let found = now.iter().find(|object| object["id"] == row["id"]);
         let found = found.unwrap_or_else(|| panic!("{} is gone", row["id"]));
         for (field, value) in row.as_object().unwrap() {
             if !LIVE.contains(&field.as_str()) {
@@ -81,12 +81,14 @@ fn same_objects(before: &Value, now: &[Value]) {
 }
 
 #[track_caller]
-fn same_settings(said: &Value, cli: &Cli) {
+fn same_settings(recorded: &Value, cli: &Cli) {
     // Older versions did not export `paused`.
     let exported = cli.json(&["export"]);
-    for monitor in said["monitors"].as_array().unwrap() {
+    for monitor in recorded["monitors"].as_array().unwrap() {
         let mut all = exported["monitors"].as_array().unwrap().iter();
-        let now = all.find(|one| one["name"] == monitor["name"]).unwrap();
+        let now = all
+            .find(|object| object["name"] == monitor["name"])
+            .unwrap();
         assert_eq!(now["paused"] == true, monitor["status"] == "paused");
     }
     let export = cli.ok(&["export"]).replace("  paused: true\n", "");
@@ -94,14 +96,18 @@ fn same_settings(said: &Value, cli: &Cli) {
     let end = export
         .find("\nsilences:\n")
         .map_or(export.len(), |at| at + 1);
-    assert_eq!(&export[..end], said["export"].as_str().unwrap());
-    assert_eq!(end < export.len(), said["silences"].is_array(), "{export}");
+    assert_eq!(&export[..end], recorded["export"].as_str().unwrap());
+    assert_eq!(
+        end < export.len(),
+        recorded["silences"].is_array(),
+        "{export}"
+    );
     for (list, command) in [
         ("monitors", "monitor"),
         ("channels", "channel"),
         ("routes", "route"),
     ] {
-        same_objects(&said[list], &cli.rows(&[command, "list"]));
+        same_objects(&recorded[list], &cli.rows(&[command, "list"]));
     }
 }
 
@@ -121,8 +127,8 @@ fn opens_whole(format: u32) -> Up {
     }
     let ping = said["ping"].as_str().unwrap();
     let (_, path) = ping.split_once("/ping/").unwrap();
-    let answer = background::get(&up.url(&format!("/ping/{path}"))).unwrap();
-    assert_eq!((answer.status, answer.body.as_str()), (200, "OK"));
+    let response = background::get(&up.url(&format!("/ping/{path}"))).unwrap();
+    assert_eq!((response.status, response.body.as_str()), (200, "OK"));
 
     let export = up.folder().join("export.yaml");
     std::fs::write(&export, said["export"].as_str().unwrap()).unwrap();
@@ -132,17 +138,17 @@ fn opens_whole(format: u32) -> Up {
 }
 
 #[track_caller]
-fn same_silences_and_status_page(said: &Value, cli: &Cli) {
-    same_objects(&said["silences"], &cli.rows(&["silence", "list"]));
+fn same_silences_and_status_page(recorded: &Value, cli: &Cli) {
+    same_objects(&recorded["silences"], &cli.rows(&["silence", "list"]));
     let page = cli.json(&["status-page", "show", "acme"]);
-    same_objects(&json!([said["status_page"]]), &[page]);
+    same_objects(&json!([recorded["status_page"]]), &[page]);
 }
 
 #[test]
 fn a_data_directory_of_format_1_opens_without_loss() {
     let up = opens_whole(1);
     let cli = up.cli();
-    // Nobody noted then what was observed: there are outages, and no figure.
+    // Format 1 did not record observed time, so there are outages but no uptime percentage.
     let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
     let api = &cli.rows(&[&["uptime", "api"], &day[..]].concat())[0];
     assert_eq!(

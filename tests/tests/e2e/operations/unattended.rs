@@ -199,7 +199,7 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
     assert_eq!(checked[0]["outcome"], "up", "{checked}");
 }
 
-/// Runs `up` in a pseudo-terminal, below the program `before`.
+/// Runs `up` in a pseudo-terminal, with the command prefix `before`.
 fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
     let program = programs::vigilmon("vigilmon").into_os_string();
     let words = before.iter().chain([&program]);

@@ -25,12 +25,12 @@ fn start() -> (Up, Cli, Target) {
     (up, cli, site)
 }
 
-/// A page without what another coordinator gives it anew.
+/// A page's JSON without the fields that differ between coordinators.
 fn lasting(cli: &Cli, name: &str) -> Value {
     let mut page = cli.json(&["status-page", "show", name]);
-    for own in ["id", "url", "created_at", "etag"] {
-        let given = page.as_object_mut().unwrap().remove(own);
-        assert!(given.is_some_and(|value| value.is_string()), "{own}");
+    for field in ["id", "url", "created_at", "etag"] {
+        let removed = page.as_object_mut().unwrap().remove(field);
+        assert!(removed.is_some_and(|value| value.is_string()), "{field}");
     }
     page
 }
@@ -49,7 +49,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         ];
         cli.run(&[&add[..], more].concat())
     };
-    let refused = add(&[
+    let rejected = add(&[
         "api,ghost,Core/spectre=Ghost",
         "--logo",
         "none.png",
@@ -57,21 +57,21 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "red",
     ]);
     assert_eq!(
-        (refused.code, refused.out.as_str()),
+        (rejected.code, rejected.out.as_str()),
         (1, ""),
-        "{refused:#?}"
+        "{rejected:#?}"
     );
-    for said in [
+    for message in [
         "--monitors: monitor or heartbeat `ghost` does not exist",
         "--monitors: monitor or heartbeat `spectre` does not exist",
         "--logo: none.png cannot be read",
         "--accent: `red` is not a valid color",
     ] {
-        assert!(refused.err.contains(said), "{said}: {refused:#?}");
+        assert!(rejected.err.contains(message), "{message}: {rejected:#?}");
     }
 
     let shown = "Core/api=Public API,Core/shop,nightly";
-    let made = add(&[
+    let created = add(&[
         shown,
         "--logo",
         "logo.svg",
@@ -82,10 +82,10 @@ fn a_page_is_created_edited_and_removed_with_flags() {
     ]);
     let url = up.url("/status/acme");
     assert_eq!(
-        (made.code, made.out),
+        (created.code, created.out),
         (0, format!("{url}\n")),
         "{}",
-        made.err
+        created.err
     );
     let expected = json!({
         "name": "acme",
@@ -151,12 +151,12 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
         "api",
     ]);
     let post = ["status-page", "post", "acme"];
-    let said = cli.ok(&[
+    let output = cli.ok(&[
         &post[..],
         &["--status", "Investigating", "--text", "We look."],
     ]
     .concat());
-    assert_eq!(said, "post 1 on acme: investigating\n");
+    assert_eq!(output, "post 1 on acme: investigating\n");
     let long =
         "It was a cable, as https://example.com/a says.\n\n".to_owned() + &"word ".repeat(60);
     fs::write(up.folder().join("post.txt"), &long).unwrap();
@@ -193,11 +193,11 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|one| &one["text"])
+        .map(|entry| &entry["text"])
         .collect();
     assert_eq!(texts, ["@all: es läuft", long.trim()]);
 
-    for (wrong, code, said) in [
+    for (flags, code, output) in [
         (
             &["--status", "fine", "--text", "x"][..],
             2,
@@ -216,9 +216,9 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
         ),
         (&["--remove", "7"], 3, "`7`"),
     ] {
-        let refused = cli.run(&[&post[..], wrong].concat());
-        assert_eq!(refused.code, code, "{refused:#?}");
-        assert!(refused.err.contains(said), "{refused:#?}");
+        let rejected = cli.run(&[&post[..], flags].concat());
+        assert_eq!(rejected.code, code, "{rejected:#?}");
+        assert!(rejected.err.contains(output), "{rejected:#?}");
     }
 }
 
@@ -242,13 +242,13 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
             .replace("shop]", "shpo]")
             .replace("brand.svg", "brand.png"),
     );
-    let refused = cli.run(&["apply", "-f", "conf"]);
-    assert_eq!(refused.code, 1, "{refused:#?}");
-    for said in [
+    let rejected = cli.run(&["apply", "-f", "conf"]);
+    assert_eq!(rejected.code, 1, "{rejected:#?}");
+    for expected in [
         "conf/pages.yaml:4:39: status page acme: monitors: monitor or heartbeat `shpo` does not exist",
         "conf/pages.yaml:5:11: status page acme: logo: brand.png cannot be read",
     ] {
-        assert!(refused.err.contains(said), "{said}: {refused:#?}");
+        assert!(rejected.err.contains(expected), "{expected}: {rejected:#?}");
     }
 
     write(page);
@@ -312,8 +312,8 @@ fn a_backup_restores_pages_with_their_posts() {
     let into = tempfile::tempdir().unwrap();
     let file = into.path().join("backup");
     cli.ok(&["backup", file.to_str().unwrap()]);
-    let (code, said) = restore(&file, &into.path().join("data"), Some(&up.data()));
-    assert!(code == 0 && said.contains(" 1 status page "), "{said}");
+    let (code, stderr) = restore(&file, &into.path().join("data"), Some(&up.data()));
+    assert!(code == 0 && stderr.contains(" 1 status page "), "{stderr}");
 
     let restored = Up::start_in(into, &Options::new().args(&["--regions", "us-east"]));
     let mut after = restored.cli().json(&["status-page", "show", "acme"]);

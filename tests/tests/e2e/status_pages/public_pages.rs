@@ -25,12 +25,12 @@ fn apply(up: &Up, text: &str) {
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 }
 
-/// Somebody who looks again and again, and keeps the connection as browsers do; how many pages came.
+/// Polls a page every second over a keep-alive connection. Returns the number of responses.
 async fn read(address: String, path: &'static str, until: Instant) -> Result<usize, String> {
     let mut pages = 0;
-    let mut kept = None;
+    let mut connection = None;
     while Instant::now() < until {
-        let mut stream = match kept.take() {
+        let mut stream = match connection.take() {
             Some(stream) => stream,
             None => {
                 let stream = TcpStream::connect(&address).await;
@@ -63,7 +63,7 @@ async fn read(address: String, path: &'static str, until: Instant) -> Result<usi
         let read = stream.read_exact(&mut body).await;
         read.map_err(|error| error.to_string())?;
         pages += 1;
-        kept = (!closes).then_some(stream);
+        connection = (!closes).then_some(stream);
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     Ok(pages)
@@ -100,9 +100,9 @@ fn heavy_status_page_traffic_loses_no_ping() {
         readers.join_all().await
     });
     let pages: Vec<usize> = pages.into_iter().map(|read| read.unwrap()).collect();
-    // While the jobs still ping: once paused, they are missed within seconds.
+    // Check before pausing the jobs, whose heartbeats would be missed within seconds.
     assert_eq!(up.cli().rows(&["incident", "list"]), [json!(null); 0]);
-    let _quiet = crowd.pause();
+    let _paused = crowd.pause();
     let seen = crowd.seen();
     let slowest = seen.iter().map(|seen| seen.slowest).max().unwrap();
     println!(
@@ -153,8 +153,8 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
     ] {
         assert_eq!(ask(HOST, Method::GET, path).status, 404, "{path}");
         let own = ask(&own, Method::GET, path);
-        let is_ours = own.status != 404 || path == "/ping/nothing";
-        assert!(is_ours, "{path} is no path of Vigilmon's: {}", own.status);
+        let exists = own.status != 404 || path == "/ping/nothing";
+        assert!(exists, "{path} is no path of Vigilmon's: {}", own.status);
     }
     assert_eq!(ask(HOST, Method::POST, "/sign-in").status, 405);
 }
@@ -177,13 +177,13 @@ fn nginx_caches_the_page_and_refreshes_it_promptly() {
     let _nginx = Nginx::start_with(port, &cache, &location);
     let url = format!("http://127.0.0.1:{port}/status/acme");
     let was_kept = || {
-        let answer = get(&url).unwrap();
-        assert_eq!(answer.status, 200);
-        answer.headers["x-cached"] == "HIT"
+        let response = get(&url).unwrap();
+        assert_eq!(response.status, 200);
+        response.headers["x-cached"] == "HIT"
     };
-    let kept = (0..200).filter(|_| was_kept()).count();
-    println!("{kept} of 200 pages came from nginx");
-    assert!(kept > 150, "{kept}");
+    let cache_hits = (0..200).filter(|_| was_kept()).count();
+    println!("{cache_hits} of 200 pages came from nginx");
+    assert!(cache_hits > 150, "{cache_hits}");
 
     apply(
         &up,

@@ -208,7 +208,7 @@ fn deeply_nested_paths_are_rejected_before_parsing() {
         InvalidJsonAssertion::Refused(Refused::TooLong)
     );
     assert!(JsonAssertion::parse(&format!("{} == 1", nested("(", ")", 60))).is_ok());
-    // Brackets in strings nest nothing.
+    // Brackets inside strings do not count as nesting.
     assert!(JsonAssertion::parse(&format!("$['{}'] == 1", "[".repeat(200))).is_ok());
 }
 
@@ -223,13 +223,13 @@ fn expensive_paths_are_rejected() {
         "$[?match(@.a, \"(x{900}){900}\")]",
     ];
     for path in costly {
-        let refused = JsonAssertion::parse(&format!("{path} == 1")).unwrap_err();
+        let rejected = JsonAssertion::parse(&format!("{path} == 1")).unwrap_err();
         assert!(
             matches!(
-                refused,
+                rejected,
                 InvalidJsonAssertion::Refused(Refused::TooCostly(_))
             ),
-            "{path}: {refused}"
+            "{path}: {rejected}"
         );
     }
     for fine in [

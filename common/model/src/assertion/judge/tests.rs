@@ -133,11 +133,11 @@ fn the_suggested_json_assertion_passes() {
             "{}",
             verdict.hint
         );
-        let mended = spec(HttpDraft {
+        let corrected = spec(HttpDraft {
             json: list(&[expected]),
             ..HttpDraft::default()
         });
-        assert_eq!(judge(&mended, &answer(200, body)).outcome, Outcome::Up);
+        assert_eq!(judge(&corrected, &answer(200, body)).outcome, Outcome::Up);
     }
 }
 

@@ -51,7 +51,7 @@ fn url(text: &str) -> MonitorDraft {
     })
 }
 
-/// The one problem of a draft, as it is shown.
+/// Returns the message of the draft's only validation problem.
 fn problem(draft: &MonitorDraft) -> String {
     let problems = check(draft).unwrap_err();
     assert_eq!(problems.as_slice().len(), 1, "{problems}");
@@ -96,7 +96,7 @@ fn the_timeout_follows_a_short_interval() {
 
 #[test]
 fn all_problems_are_reported_with_user_facing_field_names() {
-    let wrong = MonitorDraft {
+    let invalid = MonitorDraft {
         name: Some("-api-".into()),
         every: Some(Duration::from_millis(10)),
         timeout: Some(Duration::from_millis(20)),
@@ -127,7 +127,7 @@ fn all_problems_are_reported_with_user_facing_field_names() {
         ),
         ..MonitorDraft::default()
     };
-    let problems = check(&wrong).unwrap_err();
+    let problems = check(&invalid).unwrap_err();
     let fields: Vec<&str> = problems
         .as_slice()
         .iter()
@@ -244,6 +244,6 @@ fn without_regions_the_remedy_shows_how_to_create_one() {
         regions: Some(&[]),
         ..Known::default()
     };
-    let refused = draft().check(&known).unwrap_err().to_string();
-    assert!(refused.contains("vigilmon agent token add"), "{refused}");
+    let error = draft().check(&known).unwrap_err().to_string();
+    assert!(error.contains("vigilmon agent token add"), "{error}");
 }

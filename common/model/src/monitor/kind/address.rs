@@ -446,7 +446,7 @@ mod tests {
 
     #[test]
     fn typed_and_pasted_address_forms_are_parsed() {
-        for (input, understood) in [
+        for (input, canonical) in [
             ("db.internal:5432", "db.internal:5432"),
             ("  db.internal : 5432\n", "db.internal:5432"),
             ("db 5432", "db:5432"),
@@ -465,9 +465,9 @@ mod tests {
         ] {
             let address = HostPort::parse(input, AddressUse::tcp(true))
                 .unwrap_or_else(|e| panic!("{input}: {e:?}"));
-            assert_eq!(address.to_string(), understood);
+            assert_eq!(address.to_string(), canonical);
             assert_eq!(
-                HostPort::parse(understood, AddressUse::tcp(true)).unwrap(),
+                HostPort::parse(canonical, AddressUse::tcp(true)).unwrap(),
                 address
             );
         }
@@ -475,7 +475,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_problem_and_the_fix() {
-        for (input, said) in [
+        for (input, expected) in [
             ("", "the address is missing; specify a host"),
             ("db", "`db` has no port; use db:PORT"),
             ("tcp://db", "`tcp://db` has no port; use db:PORT"),
@@ -502,7 +502,7 @@ mod tests {
             ("exa\u{ad}mple.com:80", "a soft hyphen"),
         ] {
             let refused = refused(input);
-            assert!(refused.contains(said), "{input}: {refused}");
+            assert!(refused.contains(expected), "{input}: {refused}");
         }
         assert!(refused(&"a".repeat(5000)).contains("5000 bytes"));
         assert!(refused(&format!("{}:80", "a".repeat(64))).contains("malformed hostname"));

@@ -234,12 +234,12 @@ mod tests {
     fn checked(draft: &OwnCertificatesDraft) -> Result<OwnCertificates, Vec<(String, String)>> {
         let mut problems = Problems::none();
         let own = draft.check(&mut problems);
-        let said = |problems: Problems| {
+        let to_pairs = |problems: Problems| {
             let all = problems.as_slice().iter();
             all.map(|one| (one.field.clone(), one.message.clone()))
                 .collect()
         };
-        problems.or(own).map_err(said)
+        problems.or(own).map_err(to_pairs)
     }
 
     #[test]
@@ -268,19 +268,19 @@ mod tests {
     #[test]
     fn errors_are_reported_per_file_without_key_material() {
         let encrypted = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nc2VjcmV0\n-----END ENCRYPTED PRIVATE KEY-----\n";
-        let wrong = checked(&OwnCertificatesDraft {
+        let errors = checked(&OwnCertificatesDraft {
             authorities: Some(pem(SectionKind::PrivateKey, b"secret")),
             certificate: Some("-----BEGIN CERTIFICATE-----\nc2VjcmV0\n".to_owned()),
             key: Some(encrypted.into()),
         });
-        let wrong = wrong.unwrap_err();
-        let fields: Vec<&str> = wrong.iter().map(|(field, _)| field.as_str()).collect();
+        let errors = errors.unwrap_err();
+        let fields: Vec<&str> = errors.iter().map(|(field, _)| field.as_str()).collect();
         assert_eq!(fields, ["tls_ca", "client_cert", "client_key"]);
         assert!(
-            wrong[1].1.contains("malformed") && wrong[2].1.contains("passphrase"),
-            "{wrong:?}"
+            errors[1].1.contains("malformed") && errors[2].1.contains("passphrase"),
+            "{errors:?}"
         );
-        assert!(!format!("{wrong:?}").contains("c2VjcmV0"));
+        assert!(!format!("{errors:?}").contains("c2VjcmV0"));
     }
 
     #[test]
@@ -334,10 +334,10 @@ mod tests {
         };
         let mut problems = Problems::none();
         draft.check(&mut problems);
-        let said = problems.to_string();
+        let error = problems.to_string();
         assert!(
-            said.contains("remove the stored key with --client-key ''"),
-            "{said}"
+            error.contains("remove the stored key with --client-key ''"),
+            "{error}"
         );
     }
 }

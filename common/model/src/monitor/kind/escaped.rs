@@ -161,7 +161,7 @@ mod tests {
         ] {
             assert_eq!(written.parse::<Escaped>().unwrap().as_bytes(), bytes);
         }
-        for (written, wrong) in [
+        for (written, sequence) in [
             (r"\d+", r"`\d`"),
             (r"\0", r"`\0`"),
             (r"\x1", r"`\x1`"),
@@ -169,8 +169,8 @@ mod tests {
             (r"\xäö", r"`\xäö`"),
             ("a\\", r"`\`"),
         ] {
-            let refused = written.parse::<Escaped>().unwrap_err().to_string();
-            assert_eq!(refused, format!("{wrong} is not a valid escape sequence"));
+            let error = written.parse::<Escaped>().unwrap_err().to_string();
+            assert_eq!(error, format!("{sequence} is not a valid escape sequence"));
         }
     }
 

@@ -205,9 +205,9 @@ mod tests {
             draft("").check(None).unwrap().target(),
             "shop.example:50051"
         );
-        for odd in ["/shop.v1.Cart/Get", "shop cart"] {
-            let said = draft(odd).check(None).unwrap_err().to_string();
-            assert!(said.starts_with("service: "), "{said}");
+        for invalid in ["/shop.v1.Cart/Get", "shop cart"] {
+            let error = draft(invalid).check(None).unwrap_err().to_string();
+            assert!(error.starts_with("service: "), "{error}");
         }
     }
 
@@ -247,10 +247,10 @@ mod tests {
             address: Some("https://shop.example".to_owned()),
             ..GrpcDraft::default()
         };
-        let said = draft.check(None).unwrap_err().to_string();
+        let error = draft.check(None).unwrap_err().to_string();
         assert!(
-            said.starts_with("address: `https://` implies TLS"),
-            "{said}"
+            error.starts_with("address: `https://` implies TLS"),
+            "{error}"
         );
         draft.over_tls = Some(true);
         assert_eq!(draft.check(None).unwrap().target(), "shop.example:443");

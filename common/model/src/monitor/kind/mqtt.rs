@@ -261,12 +261,12 @@ mod tests {
 
     #[test]
     fn message_options_require_a_topic() {
-        let wrong = MqttDraft {
+        let invalid = MqttDraft {
             expect: Some("online".to_owned()),
             ignore_retained: true,
             ..draft("mqtt://broker")
         };
-        let problems = wrong.check(None).unwrap_err();
+        let problems = invalid.check(None).unwrap_err();
         let fields = problems.as_slice().iter().map(|it| it.field.as_str());
         assert_eq!(fields.collect::<Vec<_>>(), ["expect", "ignore_retained"]);
     }

@@ -242,10 +242,10 @@ mod tests {
     use super::*;
 
     fn spec(draft: PingDraft) -> PingSpec {
-        let given = draft.clone();
+        let input = draft.clone();
         draft
             .check(None)
-            .unwrap_or_else(|e| panic!("{given:?}: {e}"))
+            .unwrap_or_else(|e| panic!("{input:?}: {e}"))
     }
 
     fn to(host: &str) -> PingDraft {
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn typed_and_pasted_hosts_are_parsed() {
-        for (given, target) in [
+        for (input, target) in [
             ("example.com", "example.com"),
             (" Example.COM\n", "example.com"),
             ("https://example.com/", "example.com"),
@@ -270,9 +270,9 @@ mod tests {
             ("2001:DB8::1", "2001:db8::1"),
             ("[2001:db8::1]", "2001:db8::1"),
         ] {
-            let spec = spec(to(given));
-            assert_eq!(spec.target(), target, "{given}");
-            assert_eq!(to(&spec.target()).check(None), Ok(spec), "{given}");
+            let spec = spec(to(input));
+            assert_eq!(spec.target(), target, "{input}");
+            assert_eq!(to(&spec.target()).check(None), Ok(spec), "{input}");
         }
     }
 

@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn all_problems_are_reported_together() {
-        let wrong = TcpDraft {
+        let invalid = TcpDraft {
             send: Some(r"a\q".to_owned()),
             expect: Some(r"\x".to_owned()),
             options: OptionsDraft {
@@ -162,7 +162,7 @@ mod tests {
             },
             ..draft("db")
         };
-        let problems = wrong.check(None).unwrap_err();
+        let problems = invalid.check(None).unwrap_err();
         let problems = problems.as_slice().iter();
         let fields: Vec<&str> = problems.map(|problem| problem.field.as_str()).collect();
         let expected = [
@@ -178,9 +178,9 @@ mod tests {
             "tls_ca",
         ];
         assert_eq!(fields, expected);
-        let said = wrong.check(None).unwrap_err().to_string();
+        let error = invalid.check(None).unwrap_err().to_string();
         for flag in ["--insecure=false", "--cert-warn 0s", "--tls-ca ''"] {
-            assert!(said.contains(flag), "{flag}: {said}");
+            assert!(error.contains(flag), "{flag}: {error}");
         }
     }
 
@@ -193,8 +193,8 @@ mod tests {
             },
             ..draft("mail.example.com:465")
         };
-        let said = insecure.check(None).unwrap_err().to_string();
-        assert!(said.contains("--over-tls"), "{said}");
+        let error = insecure.check(None).unwrap_err().to_string();
+        assert!(error.contains("--over-tls"), "{error}");
         let over_tls = TcpDraft {
             over_tls: Some(true),
             ..insecure
@@ -217,8 +217,8 @@ mod tests {
     fn a_denied_address_is_rejected_unless_connect_to_overrides_it() {
         let policy = AddressPolicy::default();
         for denied in ["localhost:5432", "10.0.0.1:22", "[::1]:22"] {
-            let said = draft(denied).check(Some(&policy)).unwrap_err().to_string();
-            assert!(said.contains("--allow-net"), "{said}");
+            let error = draft(denied).check(Some(&policy)).unwrap_err().to_string();
+            assert!(error.contains("--allow-net"), "{error}");
         }
         let elsewhere = TcpDraft {
             over_tls: Some(true),
@@ -241,16 +241,16 @@ mod tests {
 
     #[test]
     fn a_tls_scheme_requires_tls() {
-        for given in ["tls://cache:6379", "REDISS://:hunter2@cache/0"] {
-            let said = draft(given).check(None).unwrap_err().to_string();
+        for input in ["tls://cache:6379", "REDISS://:hunter2@cache/0"] {
+            let error = draft(input).check(None).unwrap_err().to_string();
             let remedy = "add --over-tls, or use cache:6379 to check without TLS";
             assert!(
-                said.ends_with(remedy) && !said.contains("hunter2"),
-                "{said}"
+                error.ends_with(remedy) && !error.contains("hunter2"),
+                "{error}"
             );
             let over_tls = TcpDraft {
                 over_tls: Some(true),
-                ..draft(given)
+                ..draft(input)
             };
             assert_eq!(over_tls.check(None).unwrap().target(), "cache:6379");
         }

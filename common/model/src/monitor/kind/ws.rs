@@ -292,12 +292,12 @@ mod tests {
 
     #[test]
     fn all_problems_are_reported_together() {
-        let wrong = WsDraft {
+        let invalid = WsDraft {
             header: Some(vec!["Sec-WebSocket-Key: x".to_owned()]),
             expect: Some(r"\q".to_owned()),
             ..draft("ws://10.0.0.1/")
         };
-        let problems = wrong.check(Some(&AddressPolicy::public_only()));
+        let problems = invalid.check(Some(&AddressPolicy::public_only()));
         let problems = problems.unwrap_err();
         let fields = problems.as_slice().iter().map(|it| it.field.as_str());
         assert_eq!(fields.collect::<Vec<_>>(), ["url", "header", "expect"]);

@@ -51,7 +51,7 @@ fn full() -> HttpDraft {
     }
 }
 
-/// These numbers are in stores and on the wire: a change of them voids every vote at an upgrade.
+/// Check hashes are stored and sent to agents. Changing them invalidates every vote on upgrade.
 #[test]
 fn check_hashes_never_change_between_versions() {
     let plain = spec(&draft(HttpDraft::default()));
@@ -114,11 +114,11 @@ fn hashes_of_newer_check_types_never_change() {
         degraded_latency: Some(vec![Duration::from_millis(500), Duration::from_secs(1)]),
         insecure: Some(true),
         connect_to: Some("192.0.2.10:8443".into()),
-        // No part of it.
+        // Not part of the hash.
         cert_warn: Some(vec![Duration::from_secs(86_400)]),
         ..OptionsDraft::default()
     };
-    let least = TcpDraft {
+    let minimal = TcpDraft {
         address: address(),
         ..TcpDraft::default()
     };
@@ -149,7 +149,7 @@ fn hashes_of_newer_check_types_never_change() {
         .meaning()
         .0
     };
-    let seen = [least.into(), tcp.into(), tls.into(), grpc.into()].map(meaning);
+    let seen = [minimal.into(), tcp.into(), tls.into(), grpc.into()].map(meaning);
     assert_eq!(seen, YOUNGER, "{seen:#x?}");
 }
 
@@ -286,8 +286,8 @@ fn every_request_setting_and_assertion_affects_the_hash() {
         },
     ];
     let mut seen = vec![base];
-    for over in changed {
-        let meaning = spec(&draft(over)).meaning();
+    for variant in changed {
+        let meaning = spec(&draft(variant)).meaning();
         assert!(!seen.contains(&meaning), "the one after {}", seen.len());
         seen.push(meaning);
     }
@@ -405,7 +405,7 @@ fn string_boundaries_affect_the_hash() {
 
 const PLAIN: u64 = 0x6df4_b8e2_28c1_5956;
 const FULL: u64 = 0x8b34_d611_2946_b4ce;
-/// `tcp` with an address alone, then with everything; `tls`; `grpc` with everything.
+/// The hashes of a minimal `tcp`, a full `tcp`, a minimal `tls` and a full `grpc` check.
 const YOUNGER: [u64; 4] = [
     0xdc6c_3013_20f2_5709,
     0x2e1c_1863_224e_e88b,
@@ -516,7 +516,8 @@ fn hashes_of_ping_and_dns_checks_never_change() {
     assert_eq!(seen, PINGS_AND_QUESTIONS, "{seen:#x?}");
 }
 
-/// `ping` with a host alone, then with everything; `dns` with a name alone, with everything, and of a missing name.
+/// The hashes of a minimal and a full `ping` check, and of a minimal, a full and an NXDOMAIN `dns`
+/// check.
 const PINGS_AND_QUESTIONS: [u64; 5] = [
     0xe0d8_8534_425d_a25e,
     0xc4bf_5bb8_ca62_3ba1,

@@ -58,8 +58,8 @@ fn every_other_address_is_denied_by_default() {
         ("100::1", AddressClass::Reserved),
     ];
     for (address, class) in denied {
-        let refused = AddressPolicy::default().check(ip(address)).unwrap_err();
-        assert_eq!(refused.class, class, "{address}");
+        let error = AddressPolicy::default().check(ip(address)).unwrap_err();
+        assert_eq!(error.class, class, "{address}");
     }
 }
 
@@ -72,9 +72,9 @@ fn an_embedded_ipv4_address_determines_the_class() {
         "2002:7f00:1::",
         "2606::5efe:7f00:1",
     ] {
-        let refused = AddressPolicy::default().check(ip(hidden)).unwrap_err();
+        let error = AddressPolicy::default().check(ip(hidden)).unwrap_err();
         assert_eq!(
-            (refused.ip, refused.class),
+            (error.ip, error.class),
             (ip("127.0.0.1"), AddressClass::Loopback),
             "{hidden}"
         );
@@ -177,12 +177,12 @@ fn the_local_policy_allows_loopback_and_private_addresses_only() {
 
 #[test]
 fn a_denial_explains_how_to_allow_the_address() {
-    let refused = AddressPolicy::default().check(ip("10.0.0.7")).unwrap_err();
-    assert_eq!(refused.to_string(), "10.0.0.7 is a private address");
+    let error = AddressPolicy::default().check(ip("10.0.0.7")).unwrap_err();
+    assert_eq!(error.to_string(), "10.0.0.7 is a private address");
     assert!(
-        refused.remedy().contains("--allow-net 10.0.0.7/32"),
+        error.remedy().contains("--allow-net 10.0.0.7/32"),
         "{}",
-        refused.remedy()
+        error.remedy()
     );
 }
 

@@ -121,8 +121,8 @@ fn notification_keys_match_golden_values() {
     assert_eq!(notice, GOLDEN_NOTICE);
     let fallback = copy_key(&notice, channel(2));
     assert_eq!(fallback, GOLDEN_FALLBACK);
-    let to_one = receiver_key(&notice, "ops@example.com");
-    assert_eq!(to_one, GOLDEN_TO_ONE);
+    let per_recipient = receiver_key(&notice, "ops@example.com");
+    assert_eq!(per_recipient, GOLDEN_TO_ONE);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_wall_clock_step_causes_no_burst_and_no_future_slot() {
         let before = world.now.monotonic;
         world.step_wall(step);
         world.on(Input::Tick);
-        // The world itself asserts that no slot lies in the future.
+        // `World` asserts that no started slot is in the future.
         world.pass(secs(40));
         for second in 0..40 {
             let from = before + secs(second);

@@ -6,7 +6,7 @@ use super::*;
 use crate::schedule::first::{BURST, HOST_SPACING, LONG_INTERVAL, SPACING};
 use crate::schedule::scheduler::START_STEP;
 
-/// A site with a usual rate limit: ten requests a second, twenty at once, else 429.
+/// A site with a typical rate limit: 10 requests per second, with a burst of 20.
 struct Site {
     left: f64,
     last: Duration,
@@ -17,13 +17,13 @@ impl Site {
         let refilled = (at - self.last).as_secs_f64() * 10.0;
         self.last = at;
         self.left = (self.left + refilled).min(20.0);
-        let good = self.left >= 1.0;
-        self.left -= f64::from(u8::from(good));
-        good
+        let admitted = self.left >= 1.0;
+        self.left -= f64::from(u8::from(admitted));
+        admitted
     }
 }
 
-/// The checks that were made outside the slots, of a monitor's first meaning.
+/// Returns the first checks, which run outside the regular slots.
 fn beside_slots(world: &World, interval: Duration) -> Vec<Started> {
     let mut first: Vec<_> = world.starts.clone();
     first.retain(|start| {
@@ -36,12 +36,12 @@ fn beside_slots(world: &World, interval: Duration) -> Vec<Started> {
     first
 }
 
-/// Whether no more than [`BURST`] lie together, and one more for each `spacing` that passes.
+/// Whether `times` conform to a token bucket of size [`BURST`] that gains one token per `spacing`.
 fn are_paced(times: &[Duration], spacing: Duration) -> bool {
-    let mut rested_at = Duration::ZERO;
+    let mut refilled_at = Duration::ZERO;
     times.iter().all(|&at| {
-        rested_at = rested_at.max(at) + spacing;
-        rested_at <= at + spacing * BURST
+        refilled_at = refilled_at.max(at) + spacing;
+        refilled_at <= at + spacing * BURST
     })
 }
 

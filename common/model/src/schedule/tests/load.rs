@@ -32,12 +32,12 @@ fn one_slow_host_holds_up_only_its_own_monitors() {
     let others = (20..40).map(|n| assignment(n, secs(10)));
     world.on(Input::Assign(slow.chain(others).collect()));
     world.pass(secs(30));
-    let at_once = |start: &Started| {
+    let concurrent = |start: &Started| {
         let during = start.at..start.at + world.lasts;
         let slow = world.starts.iter().filter(|other| other.monitor < id(20));
         slow.filter(|other| during.contains(&other.at)).count()
     };
-    assert_eq!(world.starts.iter().map(at_once).max(), Some(2));
+    assert_eq!(world.starts.iter().map(concurrent).max(), Some(2));
     for n in 20..40 {
         assert!(
             world

@@ -47,7 +47,7 @@ pub(super) fn check(host: &str) -> Arc<CheckSpec> {
     })
 }
 
-/// Monitor `n` on a host of its own.
+/// Assigns monitor `n` with a unique host.
 pub(super) fn assignment(n: u16, interval: Duration) -> Assignment {
     on_host(n, interval, &format!("host-{n}.example.org"))
 }
@@ -68,7 +68,7 @@ pub(super) fn grid(n: u16, interval: Duration) -> Grid {
     Grid::new(interval, identity::phase(id(n), interval, Place::ALONE))
 }
 
-/// A start as the world saw it.
+/// A recorded start of a check.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Started {
     pub(super) monitor: MonitorId,
@@ -91,7 +91,7 @@ pub(super) struct World {
     pub(super) missed: Vec<(MonitorId, Time, Time, u64)>,
     pub(super) refused: Vec<(u64, Refusal)>,
     pub(super) peak: usize,
-    /// The most checks of one monitor at once.
+    /// The highest number of concurrent checks of one monitor.
     pub(super) overlap: usize,
     running: BTreeMap<(Duration, u64), (Ticket, MonitorId)>,
     counter: u64,
@@ -161,7 +161,7 @@ impl World {
         });
     }
 
-    /// Lets the process sleep: time passes and nothing is asked of the scheduler.
+    /// Simulates process suspension: advances both clocks without calling the scheduler.
     pub(super) fn sleep(&mut self, span: Duration) {
         self.now.monotonic += span;
         self.now.wall = self.now.wall + span;
@@ -171,7 +171,7 @@ impl World {
         self.now.wall = Time::from_millis(self.now.wall.as_millis() + millis);
     }
 
-    /// Lets `span` pass, with every timer and every end of a check served in time.
+    /// Advances time by `span`, firing timers and finishing checks when they are due.
     pub(super) fn pass(&mut self, span: Duration) {
         let until = self.now.monotonic + span;
         loop {
@@ -183,7 +183,7 @@ impl World {
             let Some(next) = next.filter(|next| *next <= until) else {
                 break;
             };
-            // Like an operating system's timer, never early, and on whole milliseconds.
+            // Like an OS timer, round up to whole milliseconds.
             let late = next.saturating_sub(self.now.monotonic);
             let whole = u64::try_from(late.as_micros().div_ceil(1000)).unwrap();
             self.sleep(millis(whole));
@@ -204,7 +204,7 @@ impl World {
         of.copied().collect()
     }
 
-    /// Starts between two moments, the second excluded.
+    /// Counts the starts in `from..to`.
     pub(super) fn starts_between(&self, from: Duration, to: Duration) -> usize {
         let within = |start: &&Started| start.at >= from && start.at < to;
         self.starts.iter().filter(within).count()

@@ -32,7 +32,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
     proptest::collection::vec(event, 1..60)
 }
 
-/// When the last event touched a monitor: what started before it sets no bound on what follows.
+/// The time of each monitor's last assignment change. Earlier starts do not constrain later ones.
 type Touched = HashMap<MonitorId, Duration>;
 
 fn play(events: &[Event], world: &mut World) -> Touched {
@@ -135,7 +135,8 @@ proptest! {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign((0..50).map(|n| assignment(n, secs(interval))).collect()));
         world.pass(secs(20));
-        // A pause shows by a start that is over a second late, and one is due within an interval.
+        // The scheduler detects a pause when a start is over a second late, and a start is due
+        // within every interval.
         world.sleep(secs(1 + interval) + START_STEP + millis(more + 1));
         world.on(Input::Tick);
         let woke = world.now.monotonic;

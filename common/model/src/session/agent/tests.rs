@@ -28,13 +28,13 @@ impl Bench {
         Self { end, out }
     }
 
-    /// A session with monitors 1 and 2, at revision 10, and everything said that opens it.
+    /// An established session with monitors 1 and 2 at revision 10.
     fn up() -> Self {
-        let mut bench = Self::new(settings());
-        bench.connect(at(0), welcome(Sync::Snapshot, 4096));
-        bench.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
-        bench.out.clear();
-        bench
+        let mut fixture = Self::new(settings());
+        fixture.connect(at(0), welcome(Sync::Snapshot, 4096));
+        fixture.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
+        fixture.out.clear();
+        fixture
     }
 
     fn on(&mut self, input: Input, now: Time) -> Vec<Effect> {
@@ -47,7 +47,7 @@ impl Bench {
     }
 
     fn connect(&mut self, now: Time, welcome: Welcome) -> Vec<Effect> {
-        // Something that happened since the cut may have opened it already.
+        // An input since the disconnect may already have started the connection attempt.
         self.on(Input::Tick, now);
         let hello = self.on(Input::Connected, now);
         assert!(matches!(hello[..], [Effect::Send(AgentMessage::Hello(_))]));

@@ -45,9 +45,9 @@ impl Bench {
     }
 
     fn up() -> Self {
-        let mut bench = Self::open(Some(position(10, &held())));
-        bench.out.clear();
-        bench
+        let mut fixture = Self::open(Some(position(10, &held())));
+        fixture.out.clear();
+        fixture
     }
 
     fn on(&mut self, input: Input, now: Time) -> Vec<Effect> {
@@ -137,64 +137,74 @@ fn a_session_resumes_only_if_epoch_revision_and_digest_agree() {
     let other_digest = position(10, &held()[..1]);
     let others = [other_epoch, other_revision, other_digest].map(Some);
     for have in others.into_iter().chain([None]) {
-        let bench = Bench::open(have);
-        assert_eq!(welcome(&bench.out).sync, Sync::Snapshot);
-        assert_eq!(snapshots(&bench.out), 1);
+        let fixture = Bench::open(have);
+        assert_eq!(welcome(&fixture.out).sync, Sync::Snapshot);
+        assert_eq!(snapshots(&fixture.out), 1);
     }
 }
 
 #[test]
 fn a_digest_mismatch_triggers_an_immediate_snapshot() {
-    let mut bench = Bench::up();
-    let wrong = position(10, &held()[..1]);
-    assert!(bench.pulse(wrong, at(5)).contains(&Effect::WantSnapshot));
+    let mut fixture = Bench::up();
+    let mismatched = position(10, &held()[..1]);
     assert!(
-        !bench.pulse(wrong, at(6)).contains(&Effect::WantSnapshot),
+        fixture
+            .pulse(mismatched, at(5))
+            .contains(&Effect::WantSnapshot)
+    );
+    assert!(
+        !fixture
+            .pulse(mismatched, at(6))
+            .contains(&Effect::WantSnapshot),
         "it is on its way"
     );
-    let effects = bench.on(Input::Snapshot(snapshot(10, &held())), at(6));
+    let effects = fixture.on(Input::Snapshot(snapshot(10, &held())), at(6));
     assert_eq!(snapshots(&effects), 1);
 }
 
 #[test]
 fn a_lost_delta_is_detected_at_the_second_keepalive() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
     assert!(matches!(
-        bench.on(Input::Delta(delta), at(1))[..],
+        fixture.on(Input::Delta(delta), at(1))[..],
         [Effect::Send(CoordinatorMessage::Delta(_))]
     ));
     let before = position(10, &held());
-    assert!(!bench.pulse(before, at(5)).contains(&Effect::WantSnapshot));
-    assert!(bench.pulse(before, at(10)).contains(&Effect::WantSnapshot));
+    assert!(!fixture.pulse(before, at(5)).contains(&Effect::WantSnapshot));
+    assert!(
+        fixture
+            .pulse(before, at(10))
+            .contains(&Effect::WantSnapshot)
+    );
 }
 
 #[test]
 fn a_delta_that_a_snapshot_has_overtaken_is_not_sent() {
-    let mut bench = Bench::up();
-    bench.hear(AgentMessage::AskSnapshot, at(1));
+    let mut fixture = Bench::up();
+    fixture.hear(AgentMessage::AskSnapshot, at(1));
     let after = [assigned(1, 2)];
-    bench.on(Input::Snapshot(snapshot(12, &after)), at(2));
+    fixture.on(Input::Snapshot(snapshot(12, &after)), at(2));
     let late = delta(10, &after, &[2], &after);
-    assert!(bench.on(Input::Delta(late), at(2)).is_empty());
+    assert!(fixture.on(Input::Delta(late), at(2)).is_empty());
 }
 
 #[test]
 fn a_snapshot_that_a_delta_has_overtaken_is_fetched_again() {
-    let mut bench = Bench::up();
-    bench.hear(AgentMessage::AskSnapshot, at(1));
+    let mut fixture = Bench::up();
+    fixture.hear(AgentMessage::AskSnapshot, at(1));
     let after = [assigned(1, 2), assigned(2, 1)];
-    bench.on(Input::Delta(delta(10, &after[..1], &[], &after)), at(2));
-    let effects = bench.on(Input::Snapshot(snapshot(10, &held())), at(2));
+    fixture.on(Input::Delta(delta(10, &after[..1], &[], &after)), at(2));
+    let effects = fixture.on(Input::Snapshot(snapshot(10, &held())), at(2));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
 #[test]
 fn a_gap_between_deltas_triggers_a_snapshot() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let after = [assigned(1, 2), assigned(2, 1)];
-    let effects = bench.on(Input::Delta(delta(11, &after[..1], &[], &after)), at(1));
+    let effects = fixture.on(Input::Delta(delta(11, &after[..1], &[], &after)), at(1));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
@@ -237,19 +247,19 @@ fn a_delta_collects_its_monitors_only_if_they_fit_in_one_message() {
 
 #[test]
 fn results_get_the_agents_id_and_our_clock() {
-    let mut bench = Bench::up();
-    let theirs = at(3600);
-    let started = theirs - Duration::from_secs(2);
-    let effects = bench.hear(
-        AgentMessage::Results(batch(1, theirs, vec![result(1, down(), started)])),
+    let mut fixture = Bench::up();
+    let agent_now = at(3600);
+    let started = agent_now - Duration::from_secs(2);
+    let effects = fixture.hear(
+        AgentMessage::Results(batch(1, agent_now, vec![result(1, down(), started)])),
         at(1),
     );
-    // Its slot is an hour ahead, and a single sample of the clock said otherwise.
+    // The slot is an hour ahead, and one clock sample is not enough to establish the skew.
     assert!(stored(&effects).is_empty());
     let mut planned = result(1, down(), started);
     planned.run = crate::result::Run::Slot(at(0));
-    let effects = bench.hear(
-        AgentMessage::Results(batch(2, theirs, vec![planned])),
+    let effects = fixture.hear(
+        AgentMessage::Results(batch(2, agent_now, vec![planned])),
         at(1),
     );
     let [stored] = &stored(&effects)[..] else {
@@ -260,7 +270,7 @@ fn results_get_the_agents_id_and_our_clock() {
 
 #[test]
 fn rejected_results_are_acked_with_a_reason() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let week_old = at(1) - KEPT_FOR - Duration::from_secs(1);
     let results = vec![
         result(9, down(), at(1)),
@@ -268,9 +278,9 @@ fn rejected_results_are_acked_with_a_reason() {
         result(1, Outcome::Up, at(7)),
         result(2, down(), week_old),
     ];
-    let effects = bench.results(1, results, at(1));
+    let effects = fixture.results(1, results, at(1));
     assert_eq!(stored(&effects).len(), 1);
-    let effects = bench.on(Input::Durable(4), at(2));
+    let effects = fixture.on(Input::Durable(4), at(2));
     let [ack] = &acks(&effects)[..] else {
         panic!("{effects:?}")
     };
@@ -288,16 +298,16 @@ fn rejected_results_are_acked_with_a_reason() {
 
 #[test]
 fn an_undecodable_result_is_rejected_by_sequence_number() {
-    let mut bench = Bench::up();
-    let mut came = batch(
+    let mut fixture = Bench::up();
+    let mut received = batch(
         1,
         at(1),
         vec![result(1, down(), at(1)), result(9, down(), at(1))],
     );
-    came.unreadable = vec![1, 3, 5];
-    let effects = bench.hear(AgentMessage::Results(came), at(1));
+    received.unreadable = vec![1, 3, 5];
+    let effects = fixture.hear(AgentMessage::Results(received), at(1));
     assert_eq!(stored(&effects).len(), 1);
-    let [ack] = &acks(&bench.on(Input::Durable(5), at(1)))[..] else {
+    let [ack] = &acks(&fixture.on(Input::Durable(5), at(1)))[..] else {
         panic!("everything is settled")
     };
     let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.why)).collect();
@@ -308,16 +318,16 @@ fn an_undecodable_result_is_rejected_by_sequence_number() {
 
 #[test]
 fn a_coordinator_clock_step_does_not_end_the_session() {
-    let mut bench = Bench::up();
-    bench.end.clock_stepped(3_600_000);
-    assert_eq!(bench.end.next_wake(), Some(at(3605)));
-    assert_eq!(closed(&bench.on(Input::Tick, at(3605))), None);
+    let mut fixture = Bench::up();
+    fixture.end.clock_stepped(3_600_000);
+    assert_eq!(fixture.end.next_wake(), Some(at(3605)));
+    assert_eq!(closed(&fixture.on(Input::Tick, at(3605))), None);
 }
 
 #[test]
 fn a_fully_rejected_batch_is_still_acked() {
-    let mut bench = Bench::up();
-    let effects = bench.results(1, vec![result(9, down(), at(1))], at(1));
+    let mut fixture = Bench::up();
+    let effects = fixture.results(1, vec![result(9, down(), at(1))], at(1));
     assert_eq!(
         effects,
         [Effect::Results {
@@ -325,34 +335,34 @@ fn a_fully_rejected_batch_is_still_acked() {
             seq: 1
         }]
     );
-    assert_eq!(acks(&bench.on(Input::Durable(1), at(1))).len(), 1);
+    assert_eq!(acks(&fixture.on(Input::Durable(1), at(1))).len(), 1);
 }
 
 #[test]
 fn acks_are_cumulative_and_wait_for_the_disk() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     for seq in 1..=3 {
-        let effects = bench.results(seq, vec![result(1, down(), at(1))], at(1));
+        let effects = fixture.results(seq, vec![result(1, down(), at(1))], at(1));
         assert!(acks(&effects).is_empty());
     }
-    assert_eq!(acks(&bench.on(Input::Durable(2), at(2)))[0].seq, 2);
-    assert!(acks(&bench.on(Input::Durable(1), at(2))).is_empty());
-    assert!(!bench.end.is_settled());
-    assert_eq!(acks(&bench.on(Input::Durable(3), at(2)))[0].seq, 3);
-    assert!(bench.end.is_settled());
+    assert_eq!(acks(&fixture.on(Input::Durable(2), at(2)))[0].seq, 2);
+    assert!(acks(&fixture.on(Input::Durable(1), at(2))).is_empty());
+    assert!(!fixture.end.is_settled());
+    assert_eq!(acks(&fixture.on(Input::Durable(3), at(2)))[0].seq, 3);
+    assert!(fixture.end.is_settled());
 }
 
 #[test]
 fn exceeding_the_credits_ends_the_session() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let many = |count: u32| {
         (0..count)
             .map(|_| result(1, down(), at(1)))
             .collect::<Vec<_>>()
     };
-    assert_eq!(closed(&bench.results(1, many(CREDITS), at(1))), None);
+    assert_eq!(closed(&fixture.results(1, many(CREDITS), at(1))), None);
     let next = u64::from(CREDITS) + 1;
-    let effects = bench.results(next, many(1), at(1));
+    let effects = fixture.results(next, many(1), at(1));
     assert_eq!(closed(&effects), Some(Closed::BeyondCredits));
 }
 
@@ -368,9 +378,9 @@ fn results_out_of_order_end_the_session() {
 
 #[test]
 fn results_of_a_monitor_removed_by_a_delta_are_rejected() {
-    let mut bench = Bench::up();
-    bench.on(Input::Delta(delta(10, &[], &[1], &held()[1..])), at(1));
-    let effects = bench.results(
+    let mut fixture = Bench::up();
+    fixture.on(Input::Delta(delta(10, &[], &[1], &held()[1..])), at(1));
+    let effects = fixture.results(
         1,
         vec![result(1, down(), at(1)), result(2, down(), at(1))],
         at(1),
@@ -398,50 +408,53 @@ fn a_summary_of_unassigned_monitors_is_ignored() {
     assert_eq!(effects, [Effect::Summary(vec![entry(1)])]);
 }
 
-// ---- the end
+// ---- session termination
 
 #[test]
 fn a_fenced_session_changes_nothing() {
     for why in [Leave::Replaced, Leave::Revoked] {
-        let mut bench = Bench::up();
-        let effects = bench.on(Input::Leave(why), at(1));
+        let mut fixture = Bench::up();
+        let effects = fixture.on(Input::Leave(why), at(1));
         assert_eq!(closed(&effects), Some(Closed::Left(why)));
         assert!(
-            bench
+            fixture
                 .results(1, vec![result(1, down(), at(2))], at(2))
                 .is_empty()
         );
-        assert!(bench.pulse(position(10, &held()), at(2)).is_empty());
-        assert!(bench.on(Input::Durable(1), at(2)).is_empty());
-        assert_eq!(bench.end.next_wake(), None);
+        assert!(fixture.pulse(position(10, &held()), at(2)).is_empty());
+        assert!(fixture.on(Input::Durable(1), at(2)).is_empty());
+        assert_eq!(fixture.end.next_wake(), None);
     }
 }
 
 #[test]
 fn three_missed_keepalives_end_the_session() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     for now in [5, 10] {
-        let effects = bench.on(Input::Tick, at(now));
+        let effects = fixture.on(Input::Tick, at(now));
         assert!(matches!(
             effects[..],
             [Effect::Send(CoordinatorMessage::Pulse { .. })]
         ));
     }
-    assert_eq!(closed(&bench.on(Input::Tick, at(15))), Some(Closed::Silent));
+    assert_eq!(
+        closed(&fixture.on(Input::Tick, at(15))),
+        Some(Closed::Silent)
+    );
 }
 
 #[test]
 fn a_draining_session_still_acks_results() {
-    let mut bench = Bench::up();
-    bench.results(1, vec![result(1, down(), at(1))], at(1));
-    let effects = bench.on(Input::Leave(Leave::Drain), at(1));
+    let mut fixture = Bench::up();
+    fixture.results(1, vec![result(1, down(), at(1))], at(1));
+    let effects = fixture.on(Input::Leave(Leave::Drain), at(1));
     assert_eq!(closed(&effects), None);
-    assert_eq!(acks(&bench.on(Input::Durable(1), at(2))).len(), 1);
+    assert_eq!(acks(&fixture.on(Input::Durable(1), at(2))).len(), 1);
 }
 
 #[test]
 fn clock_skew_is_reported_once() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let ahead = |now: i64| {
         AgentMessage::Pulse(Pulse {
             clock: at(now + 60),
@@ -450,6 +463,6 @@ fn clock_skew_is_reported_once() {
         })
     };
     let marked = Effect::ClockOff(Some(60_000));
-    assert!(bench.hear(ahead(5), at(5)).contains(&marked));
-    assert!(!bench.hear(ahead(10), at(10)).contains(&marked));
+    assert!(fixture.hear(ahead(5), at(5)).contains(&marked));
+    assert!(!fixture.hear(ahead(10), at(10)).contains(&marked));
 }

@@ -17,10 +17,10 @@ use crate::session::testing::{
 };
 use crate::time::Time;
 
-/// A natural key, the agent aside.
+/// The natural key of a result, without the agent.
 type Key = (MonitorId, Run);
 
-/// One thing that happens.
+/// A simulated event.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
     /// Monitor `n` is saved in a new version.
@@ -29,21 +29,21 @@ pub(super) enum Step {
     Remove(u8),
     /// A check of monitor `n` ends.
     Check { n: u8, fails: bool },
-    /// Up to so many messages arrive on each side.
+    /// Each side receives up to this many messages.
     Deliver(u8),
-    /// What was handed to the store becomes durable.
+    /// Pending writes become durable.
     Sync,
     /// Monitor `n` is saved, and the delta is lost on the wire.
     LoseDelta(u8),
-    /// Somebody asks for a check of monitor `n`.
+    /// An on-demand check of monitor `n` is requested.
     Ask(u8),
-    /// The wire is cut.
+    /// The connection drops.
     Cut,
     /// The coordinator is restarted.
     Restart,
-    /// The coordinator comes back from a backup that holds nothing.
+    /// The coordinator is restored from an empty backup.
     Restore,
-    /// The Backfill stream alone is cut.
+    /// Only the backfill stream drops.
     CutBackfill,
     /// Time passes.
     Wait(u16),
@@ -67,7 +67,7 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The fleet, the store and the wire around the two ends.
+/// Both ends of a session, with a simulated fleet owner, store and network.
 pub(super) struct World {
     pub(super) now: Time,
     pub(super) agent: AgentEnd,
@@ -82,7 +82,7 @@ pub(super) struct World {
     pub(super) durable: BTreeSet<Key>,
     pub(super) acked: BTreeSet<Key>,
     pub(super) refused: usize,
-    /// What the scheduler would check.
+    /// The monitors that the agent has applied to its scheduler.
     pub(super) in_force: BTreeMap<MonitorId, Assigned>,
     pub(super) made: u64,
     slots: i64,
@@ -192,7 +192,7 @@ impl World {
 
     fn ask(&mut self, n: u8) {
         self.asked += 1;
-        let ask = CheckNow {
+        let request = CheckNow {
             nonce: self.asked,
             count: 1,
             spacing: Duration::from_secs(1),
@@ -204,7 +204,7 @@ impl World {
             },
             answer: false,
         };
-        self.tell_coordinator(coordinator::Input::CheckNow(ask));
+        self.tell_coordinator(coordinator::Input::CheckNow(request));
     }
 
     // ---- the agent's checks
@@ -213,12 +213,12 @@ impl World {
         self.slots += 1;
         let slot = Time::from_millis(at(0).as_millis() + self.slots);
         let outcome = if fails { down() } else { Outcome::Up };
-        let mut made = result(n, outcome, self.now);
-        made.run = Run::Slot(slot);
-        if self.in_force.contains_key(&made.monitor) {
+        let mut produced = result(n, outcome, self.now);
+        produced.run = Run::Slot(slot);
+        if self.in_force.contains_key(&produced.monitor) {
             self.made += 1;
         }
-        self.tell_agent(agent::Input::Produced(made));
+        self.tell_agent(agent::Input::Produced(produced));
     }
 
     // ---- the ends
@@ -234,7 +234,7 @@ impl World {
     fn agent_wants(&mut self, effect: agent::Effect) {
         match effect {
             agent::Effect::Connect => {
-                // The former stream, if the coordinator still believed in it, is fenced.
+                // Fence the previous session if the coordinator still considers it open.
                 self.coordinator = None;
                 self.tell_agent(agent::Input::Connected);
             }
@@ -312,7 +312,7 @@ impl World {
         }
     }
 
-    // ---- the wire and the store
+    // ---- the network and the store
 
     fn deliver(&mut self) {
         if let Some(message) = self.to_coordinator.pop_front() {
@@ -380,7 +380,7 @@ impl World {
     }
 
     fn cut(&mut self) {
-        // What was handed to the store reaches the disk; only its ack is lost.
+        // Pending writes still become durable. Only their acks are lost.
         for (keys, _) in std::mem::take(&mut self.handed_over) {
             self.durable.extend(keys);
         }
@@ -421,7 +421,7 @@ impl World {
         self.tell_coordinator(coordinator::Input::Tick);
     }
 
-    /// Everything works, and nothing new happens, for a while.
+    /// Runs for two minutes without faults or new events.
     pub(super) fn quiet(&mut self) {
         for _ in 0..240 {
             self.wait(Duration::from_millis(500));

@@ -40,7 +40,7 @@ impl Candidates for Numbered {
     }
 }
 
-fn check(graph: &Graph, own: &str, given: &[&str]) -> Result<Vec<MonitorId>, String> {
+fn check(graph: &Graph, own: &str, references: &[&str]) -> Result<Vec<MonitorId>, String> {
     let names = (0..20).map(|number| Name::parse(&format!("m{number}")).unwrap());
     let candidates = Numbered(names.collect());
     let scope = Scope {
@@ -48,9 +48,9 @@ fn check(graph: &Graph, own: &str, given: &[&str]) -> Result<Vec<MonitorId>, Str
         graph: Some(graph),
         replaces: candidates.find(own),
     };
-    let given: Vec<String> = given.iter().map(|text| (*text).to_owned()).collect();
+    let references: Vec<String> = references.iter().map(|text| (*text).to_owned()).collect();
     let (own, mut problems) = (Name::parse(own).unwrap(), Problems::none());
-    let parents = check_parents(&given, Some(&own), Some(scope), &mut problems);
+    let parents = check_parents(&references, Some(&own), Some(scope), &mut problems);
     problems.or(parents).map_err(|all| all.to_string())
 }
 

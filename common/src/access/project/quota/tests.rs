@@ -37,9 +37,9 @@ fn validate(draft: &MonitorDraft) -> Result<MonitorSpec, Problems> {
 }
 
 /// The resulting interval, or `None` if it is rejected. All values are in seconds.
-fn interval(project: &Project, given: Option<u64>, current: Option<u64>) -> Option<u64> {
+fn interval(project: &Project, requested: Option<u64>, current: Option<u64>) -> Option<u64> {
     let stored = current.map(|every| validate(&draft(Some(every))).unwrap());
-    let checked = project.check_monitor(&draft(given), stored.as_ref(), validate);
+    let checked = project.check_monitor(&draft(requested), stored.as_ref(), validate);
     checked.ok().map(|spec| spec.interval.as_secs())
 }
 

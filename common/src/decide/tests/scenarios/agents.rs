@@ -2,19 +2,19 @@
 
 use super::*;
 
-/// What happens next.
+/// A scheduled simulation event.
 #[derive(Clone, Debug)]
 pub(super) enum Event {
-    /// An agent's slot.
+    /// An agent's scheduled check is due.
     Slot(usize),
-    /// A run that was asked for, and how many follow it.
+    /// An on-demand check is due, with `more` runs to follow.
     Run {
         at: usize,
         nonce: u64,
         n: u32,
         more: u32,
     },
-    /// A result reaches the coordinator, if the session that carries it still lives.
+    /// A result reaches the coordinator, unless its session has ended.
     Arrive {
         at: usize,
         session: u32,
@@ -22,17 +22,17 @@ pub(super) enum Event {
     },
     /// An agent's vote summary reaches the coordinator.
     Summary { at: usize, session: u32 },
-    /// A lost agent comes back.
+    /// A disconnected agent reconnects.
     Return(usize),
 }
 
-/// One agent: what it knows by itself.
+/// The local state of an agent.
 #[derive(Clone, Debug)]
 pub(super) struct SimAgent {
     pub(super) id: AgentId,
     pub(super) connected: bool,
     session: u32,
-    /// Its conclusive results under the present meaning: start, and whether Down.
+    /// Conclusive results with the current check hash, as (start time, is down).
     seen: Vec<(Time, bool)>,
 }
 
@@ -79,7 +79,7 @@ impl Sim {
                 self.later(self.world.monitor.spec.interval, Event::Slot(at));
             }
             Event::Run { at, nonce, n, more } => {
-                // The next one starts 1 s later, or when this one is over.
+                // The next run starts after 1 s or when this one ends, whichever is later.
                 let took = self.check(at, asked(nonce, n));
                 if more > 0 {
                     let next = Event::Run {
@@ -130,7 +130,7 @@ impl Sim {
         if known.is_some_and(|newest| newest > result.started) {
             self.coverage.met("a result came after a newer one");
         }
-        // What is due is judged before the result; the oracle must not know it yet.
+        // Due timers fire before the result is applied, so run them before the oracle records it.
         if self
             .world
             .state
@@ -147,19 +147,18 @@ impl Sim {
         self.give(Input::Result(result));
     }
 
-    /// A check begins; its result is on its way at once, to arrive when the check is over. Returns
-    /// how long it takes.
+    /// Runs a check, schedules the arrival of its result, and returns its duration.
     fn check(&mut self, at: usize, run: Run) -> Duration {
         let started = self.world.now;
         let agent = &mut self.agents[at];
-        // Runs of one agent start apart, or they would be one look.
+        // Two runs of one agent with the same start time would count as one.
         if self.world.monitor.paused || agent.seen.last().is_some_and(|seen| seen.0 == started) {
             return secs(0);
         }
         let spurious = !self.healed && self.weather == Weather::Storm && self.dice.one_in(40);
         let is_down = self.truth[agent.region()] != spurious;
-        let odd = !self.healed && self.dice.one_in(30);
-        let outcome = match (odd, is_down) {
+        let is_inconclusive = !self.healed && self.dice.one_in(30);
+        let outcome = match (is_inconclusive, is_down) {
             (true, _) => inconclusive(),
             (false, true) => down(),
             (false, false) => Outcome::Up,
@@ -177,15 +176,15 @@ impl Sim {
         if !connected {
             return took;
         }
-        // A session keeps the order; while things go wrong, one may break and be made anew.
-        let way = match (self.healed, self.dice.one_in(20)) {
+        // While faults are active, some results are delayed enough to arrive out of order.
+        let latency = match (self.healed, self.dice.one_in(20)) {
             (true, _) => 20,
             (false, true) => self.dice.below(20_000),
             (false, false) => 5 + self.dice.below(100),
         };
         let result = Box::new(self.world.result(id, started, run, &outcome));
         self.later(
-            took + Duration::from_millis(way),
+            took + Duration::from_millis(latency),
             Event::Arrive {
                 at,
                 session,
@@ -205,7 +204,7 @@ impl Sim {
             self.agents[at].connected,
             "asked an agent without a session"
         );
-        // Budgets may refuse; the slots must do then.
+        // Simulate a request that a budget rejects. Scheduled checks must then suffice.
         if !self.healed && self.dice.one_in(10) {
             return;
         }
@@ -255,7 +254,7 @@ impl Sim {
         });
     }
 
-    /// A start of the coordinator: what is durable is all that is left of it.
+    /// Restarts the coordinator, which keeps only the durable state.
     fn restart(&mut self) {
         if self.world.state.incident().is_some() {
             self.coverage.met("a start with an incident open");
@@ -286,7 +285,7 @@ impl Sim {
         self.oracle.keep(&monitor.spec.regions);
     }
 
-    /// Something goes wrong, comes right, or is done by somebody.
+    /// Applies a random fault, recovery, edit or operator action.
     pub(super) fn misfortune(&mut self) {
         let regions = self.truth.len();
         let r = usize::try_from(self.dice.below(regions as u64)).unwrap();
@@ -326,7 +325,8 @@ impl Sim {
         }
     }
 
-    /// Only region 0 sees what is not there; agents and the coordinator fail as they like.
+    /// Toggles the false failure of region 0, disconnects or reconnects an agent, or restarts the
+    /// coordinator.
     pub(super) fn lie(&mut self) {
         let at = usize::try_from(self.dice.below(self.agents.len() as u64)).unwrap();
         match self.dice.below(10) {
@@ -337,7 +337,7 @@ impl Sim {
         }
     }
 
-    /// Every fault heals, and the target is up.
+    /// Stops all faults and brings the target up.
     pub(super) fn heal(&mut self) {
         self.healed = true;
         self.truth.fill(false);

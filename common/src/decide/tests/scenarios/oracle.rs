@@ -14,12 +14,12 @@ struct Heard {
     outcome: Outcome,
 }
 
-/// What was heard live since the last start, which regions had recovered before it, and which
-/// incidents there were.
+/// The live results since the last restart, the regions that recovered before it, and past
+/// incidents.
 #[derive(Debug, Default)]
 pub(super) struct Oracle {
     live: BTreeMap<AgentId, Vec<Heard>>,
-    /// Agents whose summary came: what they saw before it may belong to a run of theirs.
+    /// Agents that sent a summary. Their streak may include results that the oracle did not see.
     summarised: BTreeSet<AgentId>,
     recovered: BTreeSet<usize>,
     ids: BTreeSet<IncidentId>,
@@ -29,7 +29,7 @@ pub(super) struct Oracle {
 impl Oracle {
     pub(super) fn forget(&mut self) {
         for (&agent, live) in &self.live {
-            if live.iter().any(|heard| !heard.outcome.is_down()) {
+            if live.iter().any(|observed| !observed.outcome.is_down()) {
                 self.recovered.insert(region_of(agent));
             }
         }
@@ -37,7 +37,7 @@ impl Oracle {
         self.summarised.clear();
     }
 
-    /// What was heard from other regions is void.
+    /// Discards the results of all other regions.
     pub(super) fn keep(&mut self, regions: &[Region]) {
         self.live
             .retain(|&agent, _| regions.contains(&region(region_of(agent))));
@@ -50,11 +50,11 @@ impl Oracle {
     pub(super) fn heard(
         &mut self,
         result: &CheckResult,
-        meaning: vigilmon_model::monitor::Meaning,
+        check_hash: vigilmon_model::monitor::Meaning,
     ) {
         let live = self.live.entry(result.agent).or_default();
         let newer = live.last().is_none_or(|last| last.started < result.started);
-        if newer && result.meaning == meaning && result.outcome.is_conclusive() {
+        if newer && result.meaning == check_hash && result.outcome.is_conclusive() {
             let (started, outcome) = (result.started, result.outcome.clone());
             live.push(Heard { started, outcome });
         }
@@ -83,14 +83,14 @@ impl Oracle {
         }
     }
 
-    /// Enough regions have an agent whose newest live result is Down and fresh; and where two
-    /// regions did not fail together, each was seen Down twice.
+    /// Asserts that enough regions have an agent whose newest live result is Down and fresh. A
+    /// region that fails alone must have failed twice.
     fn judge_votes(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
         let rules = &world.state.rules;
         let fails = |agent: &&SimAgent| {
             let newest = self.live.get(&agent.id).and_then(|live| live.last());
-            newest.is_some_and(|heard| {
-                heard.outcome.is_down() && world.now.since(heard.started) < rules.window()
+            newest.is_some_and(|observed| {
+                observed.outcome.is_down() && world.now.since(observed.started) < rules.window()
             })
         };
         let failing: Vec<&SimAgent> = agents.iter().filter(fails).collect();
@@ -116,27 +116,27 @@ impl Oracle {
         let run = live
             .iter()
             .rev()
-            .take_while(|heard| heard.outcome.is_down());
-        let first = run.last().map(|heard| heard.started);
-        let newest = live.last().map(|heard| heard.started);
+            .take_while(|observed| observed.outcome.is_down());
+        let first = run.last().map(|observed| observed.started);
+        let newest = live.last().map(|observed| observed.started);
         newest >= first.map(|at| at + secs(1)) || self.summarised.contains(&agent)
     }
 
-    /// Every named region that is still assigned has an agent that was heard Up, live.
+    /// Asserts that every affected region that is still assigned reported a live Up result.
     fn judge_recovery(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
-        for named in &incident.named {
-            if !world.monitor.spec.regions.contains(named) {
+        for affected in &incident.named {
+            if !world.monitor.spec.regions.contains(affected) {
                 continue;
             }
             let here = agents
                 .iter()
-                .filter(|agent| region(agent.region()) == *named);
+                .filter(|agent| region(agent.region()) == *affected);
             let up = here.filter(|agent| {
                 let live = self.live.get(&agent.id);
-                live.is_some_and(|live| live.iter().any(|heard| !heard.outcome.is_down()))
+                live.is_some_and(|live| live.iter().any(|observed| !observed.outcome.is_down()))
             });
-            let before = self.recovered.iter().any(|&r| region(r) == *named);
-            assert!(before || up.count() > 0, "{named} was never heard Up");
+            let before = self.recovered.iter().any(|&r| region(r) == *affected);
+            assert!(before || up.count() > 0, "{affected} was never heard Up");
         }
     }
 }

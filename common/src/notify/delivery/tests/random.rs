@@ -6,23 +6,23 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// How a receiver behaves for a while.
+/// How a channel's endpoint currently responds.
 #[derive(Clone, Copy, Debug)]
 enum Mood {
     Takes,
     Refuses(u16),
     RefusesForGood,
-    /// As a relay refuses a wrong password.
+    /// Reports a configuration error, such as a wrong SMTP password.
     Doubts,
-    /// Takes the message, but its answer is lost.
+    /// Accepts the notification, but the response is lost.
     TakesSilently,
     AsksForTime(u64),
 }
 
-/// The receivers of channel 1, which is a mail channel.
+/// The recipients of channel 1, an email channel.
 const PEOPLE: [&str; 3] = ["ann", "bob", "cem"];
 
-/// How one of them answers for a while.
+/// The current state of a recipient's mailbox.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Mailbox {
     Takes,
@@ -32,25 +32,24 @@ enum Mailbox {
 
 #[derive(Clone, Debug)]
 enum Event {
-    /// The incident's next transition is told to channels 1 and 3; 2 is the fallback of both.
+    /// Notifies channels 1 and 3 of the incident's next transition. Both fall back to channel 2.
     Transition(u8),
     Mood(u8, Mood),
     Mailbox(usize, Mailbox),
     Wait(u64),
-    /// An attempt under way ends; which of them.
+    /// Completes the in-flight attempt with this index.
     Answer(usize),
-    /// The process ends; whether attempts under way had reached their receivers.
+    /// The process crashes. If `true`, in-flight attempts had reached their endpoints.
     Crash(bool),
-    /// Somebody takes the incident.
     Acknowledge(u8),
-    /// The owner of a step that is due decides; whether the outbox is told at once.
+    /// The owner decides a due step. If `true`, it notifies the outbox immediately.
     Decide(usize, bool),
-    /// The outbox reads the store: something did not reach it.
+    /// The outbox reloads the store to recover missed entries.
     Reload,
 }
 
 fn event() -> impl Strategy<Value = Event> {
-    let mood = prop_oneof![
+    let behavior = prop_oneof![
         3 => Just(Mood::Takes),
         2 => prop::sample::select(vec![500, 503, 429, 404, 400, 302, 410]).prop_map(Mood::Refuses),
         1 => Just(Mood::RefusesForGood),
@@ -62,7 +61,7 @@ fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         3 => (0..4u8).prop_map(Event::Transition),
         2 => (0..PEOPLE.len(), mailbox).prop_map(|(who, mailbox)| Event::Mailbox(who, mailbox)),
-        3 => (1..4u8, mood).prop_map(|(channel, mood)| Event::Mood(channel, mood)),
+        3 => (1..4u8, behavior).prop_map(|(channel, behavior)| Event::Mood(channel, behavior)),
         3 => prop_oneof![0..10u64, 0..200u64, 0..8_000u64].prop_map(Event::Wait),
         8 => any::<usize>().prop_map(Event::Answer),
         1 => any::<bool>().prop_map(Event::Crash),
@@ -76,29 +75,28 @@ struct World {
     desk: Desk,
     moods: BTreeMap<ChannelId, Mood>,
     mailboxes: [Mailbox; PEOPLE.len()],
-    /// What each of them got, in order.
+    /// The emails that recipients received, in order.
     mails: Vec<(RowSubject, &'static str, u32)>,
-    /// Who refused which message for good.
+    /// The permanent rejections, by notification and recipient.
     refused: BTreeSet<(RowSubject, &'static str, u32)>,
-    /// Messages of which a further copy is excused: a crash or a lost answer lies between.
+    /// Notifications that may be duplicated because of a crash or a lost response.
     repeated: BTreeSet<(RowSubject, u32)>,
     under_way: Vec<Row>,
-    /// Transitions told so far, per incident; the third ends it.
+    /// The number of transitions of each incident. The third resolves it.
     told: [u32; 4],
-    /// Which incidents somebody took.
     acknowledged: [bool; 4],
-    /// Which incidents channel 4 was told of by a step.
+    /// The incidents that were escalated to channel 4.
     escalated: [bool; 4],
-    /// Something did not reach the outbox: nothing does until it has read the store.
+    /// The outbox missed an entry, and receives no more until it reloads the store.
     missed: bool,
     next_row: u64,
     notices: u64,
-    /// What receivers took, in order.
+    /// The entries that endpoints accepted, in order.
     taken: Vec<Row>,
-    /// Keys of which a further copy is excused: a crash or a lost answer lies between.
+    /// Idempotency keys that may be sent twice because of a crash or a lost response.
     excused: BTreeSet<String>,
-    /// Lines of which a crash or a lost answer hid that a message had arrived: once it is given up,
-    /// the copy of another channel tells the same, and an earlier one may come after it.
+    /// Queues in which a crash or a lost response hid the delivery of a fallback copy. If that copy
+    /// is abandoned, the copies from another channel may repeat it or arrive out of order.
     shaken: BTreeSet<(RowSubject, ChannelId)>,
     bodies: BTreeMap<String, String>,
     tried_at: BTreeMap<u64, Time>,
@@ -156,19 +154,19 @@ impl World {
 
     fn take(&mut self, row: &Row) {
         let again = self.taken.iter().any(|t| t.key == row.key);
-        let excused = self.excused.contains(&row.key);
-        assert!(!again || excused, "sent twice without need");
+        let may_repeat = self.excused.contains(&row.key);
+        assert!(!again || may_repeat, "sent twice without need");
         self.taken.push(row.clone());
     }
 
-    /// Nobody may know that this row arrived.
+    /// Records that this entry may have been delivered without confirmation.
     fn note_hidden(&mut self, row: &Row) {
         if matches!(row.purpose, Purpose::Fallback(_)) {
             self.shaken.insert((row.subject.clone(), row.channel));
         }
     }
 
-    /// The row reaches its channel; what that answers.
+    /// Delivers the entry to its channel and returns the response.
     fn reach(&mut self, row: &Row) -> Answer {
         if row.channel != channel_id(1) {
             self.take(row);
@@ -176,14 +174,18 @@ impl World {
         }
         let mut refusals = Vec::new();
         let mut reached = false;
-        for (who, mailbox) in PEOPLE.into_iter().zip(self.mailboxes) {
-            let is_meant = match &row.recipients.only {
-                Some(only) => only == who,
-                None => !row.recipients.without.iter().any(|other| other == who),
+        for (recipient, mailbox) in PEOPLE.into_iter().zip(self.mailboxes) {
+            let is_addressed = match &row.recipients.only {
+                Some(only) => only == recipient,
+                None => !row
+                    .recipients
+                    .without
+                    .iter()
+                    .any(|other| other == recipient),
             };
-            let mail = (row.subject.clone(), who, row.seq);
+            let mail = (row.subject.clone(), recipient, row.seq);
             let failure = match mailbox {
-                _ if !is_meant => continue,
+                _ if !is_addressed => continue,
                 Mailbox::Takes => {
                     reached = true;
                     self.mails.push(mail);
@@ -192,12 +194,12 @@ impl World {
                 Mailbox::IsFull => Failure::transient("452 full"),
                 Mailbox::IsGone => {
                     let again = !self.refused.insert(mail);
-                    let excused = self.repeated.contains(&(row.subject.clone(), row.seq));
-                    assert!(!again || excused, "asked again after a refusal for good");
+                    let may_repeat = self.repeated.contains(&(row.subject.clone(), row.seq));
+                    assert!(!again || may_repeat, "asked again after a refusal for good");
                     Failure::new(FailureKind::Permanent, "550 gone")
                 }
             };
-            let receiver = who.to_owned();
+            let receiver = recipient.to_owned();
             refusals.push(Refusal { receiver, failure });
         }
         if reached {
@@ -209,13 +211,13 @@ impl World {
         }
     }
 
-    fn answer(&mut self, which: usize) {
+    fn answer(&mut self, index: usize) {
         if self.under_way.is_empty() {
             return;
         }
-        let row = self.under_way.remove(which % self.under_way.len());
-        let mood = self.moods.get(&row.channel).copied().unwrap_or(Mood::Takes);
-        let answer = match mood {
+        let row = self.under_way.remove(index % self.under_way.len());
+        let behavior = self.moods.get(&row.channel).copied().unwrap_or(Mood::Takes);
+        let answer = match behavior {
             Mood::Takes => self.reach(&row),
             Mood::Refuses(status) => Answer::of_status(status, None),
             Mood::RefusesForGood => refused_for_good(),
@@ -238,7 +240,7 @@ impl World {
                 Answer::of_status(429, Some(wait))
             }
         };
-        let random = row.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ which as u64;
+        let random = row.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ index as u64;
         self.input(Input::Finished {
             row: row.id,
             answer,
@@ -277,11 +279,11 @@ impl World {
         self.commit(rows, true);
     }
 
-    /// What an owner does: store, then tell.
-    fn commit(&mut self, rows: Vec<Row>, tell: bool) {
+    /// Stores the entries and then optionally notifies the outbox, as an owner does.
+    fn commit(&mut self, rows: Vec<Row>, notify: bool) {
         let stored = rows.iter().map(|r| (r.id, r.clone()));
         self.desk.stored.extend(stored);
-        self.missed |= !tell;
+        self.missed |= !notify;
         if !self.missed {
             self.input(Input::Added(rows));
         }
@@ -296,12 +298,12 @@ impl World {
         row
     }
 
-    /// As an incident's owner.
-    fn decide(&mut self, which: usize, tell: bool) {
+    /// Decides a dispatched step, as the incident's owner does.
+    fn decide(&mut self, index: usize, notify: bool) {
         if self.desk.asked.is_empty() {
             return;
         }
-        let mut row = self.desk.asked.remove(which % self.desk.asked.len());
+        let mut row = self.desk.asked.remove(index % self.desk.asked.len());
         let RowSubject::Incident(id) = &row.subject else {
             panic!("a step is about an incident");
         };
@@ -318,7 +320,7 @@ impl World {
             row.created_at = self.desk.now;
             row.next_at = self.desk.now;
         }
-        self.commit(vec![row], tell);
+        self.commit(vec![row], notify);
     }
 
     fn reload(&mut self) {
@@ -329,8 +331,8 @@ impl World {
 
     fn crash(&mut self, reached: bool) {
         for row in std::mem::take(&mut self.under_way) {
-            let takes = matches!(self.moods.get(&row.channel), None | Some(Mood::Takes));
-            if reached && takes {
+            let accepts = matches!(self.moods.get(&row.channel), None | Some(Mood::Takes));
+            if reached && accepts {
                 self.reach(&row);
             }
             self.repeated.insert((row.subject.clone(), row.seq));
@@ -347,23 +349,23 @@ impl World {
     fn step(&mut self, event: Event) {
         match event {
             Event::Transition(incident) => self.transition(incident),
-            Event::Mood(channel, mood) => {
-                self.moods.insert(channel_id(channel), mood);
+            Event::Mood(channel, behavior) => {
+                self.moods.insert(channel_id(channel), behavior);
             }
-            Event::Mailbox(who, mailbox) => self.mailboxes[who] = mailbox,
+            Event::Mailbox(recipient, mailbox) => self.mailboxes[recipient] = mailbox,
             Event::Wait(seconds) => {
                 self.desk.now = self.desk.now + Duration::from_secs(seconds);
                 self.input(Input::Tick);
             }
-            Event::Answer(which) => self.answer(which),
+            Event::Answer(index) => self.answer(index),
             Event::Crash(reached) => self.crash(reached),
             Event::Acknowledge(incident) => self.acknowledged[usize::from(incident)] = true,
-            Event::Decide(which, tell) => self.decide(which, tell),
+            Event::Decide(index, notify) => self.decide(index, notify),
             Event::Reload => self.reload(),
         }
     }
 
-    /// Every receiver takes everything again; every incident ends.
+    /// Makes all endpoints healthy, resolves all incidents and drains the outbox.
     fn calm(&mut self) {
         self.moods.clear();
         self.mailboxes = [Mailbox::Takes; PEOPLE.len()];
@@ -398,13 +400,13 @@ impl World {
         let notices = notices.count() as u64;
         assert_eq!(notices, self.notices, "every row that was due has an end");
         let steps = log.iter().filter(|row| row.purpose == Purpose::Step);
-        let begun = self.told.iter().filter(|told| **told > 0).count();
+        let begun = self.told.iter().filter(|count| **count > 0).count();
         assert_eq!(steps.count(), begun, "every step has an end");
         for row in &log {
-            let taken = self.taken.iter().any(|t| t.key == row.key);
+            let accepted = self.taken.iter().any(|t| t.key == row.key);
             match &row.state {
                 RowState::Pending => panic!("a settled row is pending: {row:?}"),
-                RowState::Sent(_) => assert!(taken, "sent, but not taken: {row:?}"),
+                RowState::Sent(_) => assert!(accepted, "sent, but not taken: {row:?}"),
                 RowState::Superseded(by) => {
                     assert_eq!(row.attempts, 0);
                     assert!(self.taken.iter().any(|t| t.key == *by));
@@ -416,7 +418,7 @@ impl World {
                         Purpose::Step,
                         "nothing was switched off: {row:?}"
                     );
-                    assert!(!taken, "withheld, but taken: {row:?}");
+                    assert!(!accepted, "withheld, but taken: {row:?}");
                 }
             }
         }
@@ -424,53 +426,57 @@ impl World {
         self.check_mails(&log);
     }
 
-    /// Once a mail channel took a message, each of its receivers got it once, or refused it, and all
-    /// messages in order.
+    /// Checks that each recipient of a sent email received it once and in order, or rejected it.
     fn check_mails(&self, log: &[&Row]) {
-        for who in PEOPLE {
-            let mut heard: BTreeMap<&RowSubject, Vec<u32>> = BTreeMap::new();
-            for (subject, _, seq) in self.mails.iter().filter(|(_, to, _)| *to == who) {
-                heard.entry(subject).or_default().push(*seq);
+        for recipient in PEOPLE {
+            let mut received: BTreeMap<&RowSubject, Vec<u32>> = BTreeMap::new();
+            for (subject, _, seq) in self.mails.iter().filter(|(_, to, _)| *to == recipient) {
+                received.entry(subject).or_default().push(*seq);
             }
-            for (subject, seqs) in &heard {
+            for (subject, seqs) in &received {
                 let in_order = seqs.windows(2).all(|pair| {
                     let again = self.repeated.contains(&((*subject).clone(), pair[0]));
                     pair[0] < pair[1] || (pair[0] == pair[1] && again)
                 });
-                assert!(in_order, "{who} heard {seqs:?} of {subject:?}");
+                assert!(in_order, "{recipient} heard {seqs:?} of {subject:?}");
             }
             let sent = |row: &&&Row| {
                 let is_whole = row.recipients.only.is_none();
                 is_whole && row.channel == channel_id(1) && matches!(row.state, RowState::Sent(_))
             };
             for row in log.iter().filter(sent) {
-                let got = heard
+                let got = received
                     .get(&row.subject)
                     .is_some_and(|s| s.contains(&row.seq));
-                let refused = self.refused.contains(&(row.subject.clone(), who, row.seq));
+                let refused = self
+                    .refused
+                    .contains(&(row.subject.clone(), recipient, row.seq));
                 let given_up = log.iter().any(|other| {
-                    let is_apart = other.recipients.only.as_deref() == Some(who);
-                    let is_it = other.subject == row.subject && other.seq == row.seq;
-                    is_apart && is_it && matches!(other.state, RowState::Dead(_))
+                    let is_individual = other.recipients.only.as_deref() == Some(recipient);
+                    let is_same_transition = other.subject == row.subject && other.seq == row.seq;
+                    is_individual && is_same_transition && matches!(other.state, RowState::Dead(_))
                 });
-                assert!(got || refused || given_up, "{who} was never told: {row:?}");
+                assert!(
+                    got || refused || given_up,
+                    "{recipient} was never told: {row:?}"
+                );
             }
         }
     }
 
-    /// What a receiver keeps after it drops repetitions is in order, each transition once.
+    /// Checks that, after deduplication by key, each transition arrives once and in order.
     fn check_order(&self) {
-        let mut heard: BTreeMap<(&RowSubject, Destination), Vec<u32>> = BTreeMap::new();
+        let mut received: BTreeMap<(&RowSubject, Destination), Vec<u32>> = BTreeMap::new();
         let mut keys = BTreeSet::new();
         for row in self.taken.iter().filter(|row| keys.insert(&row.key)) {
-            let line = heard
+            let line = received
                 .entry((&row.subject, Destination::of(row)))
                 .or_default();
             line.push(row.seq);
         }
-        for ((subject, Destination { channel, .. }), seqs) in heard {
-            let shaken = self.shaken.contains(&(subject.clone(), channel));
-            let rising = shaken || seqs.windows(2).all(|pair| pair[0] < pair[1]);
+        for ((subject, Destination { channel, .. }), seqs) in received {
+            let is_unconfirmed = self.shaken.contains(&(subject.clone(), channel));
+            let rising = is_unconfirmed || seqs.windows(2).all(|pair| pair[0] < pair[1]);
             assert!(rising, "{subject:?} to {channel} out of order: {seqs:?}");
         }
     }
@@ -481,8 +487,8 @@ fn check_copied(dead: &Row, log: &[&Row]) {
         row.subject == dead.subject && row.seq >= dead.seq && row.channel == channel_id(B)
     };
     let copied = log.iter().any(|row| says_it(&row));
-    let owes_none = dead.fallback.is_none();
-    assert!(owes_none || copied, "dead without a copy: {dead:?}");
+    let has_no_fallback = dead.fallback.is_none();
+    assert!(has_no_fallback || copied, "dead without a copy: {dead:?}");
 }
 
 proptest! {

@@ -10,35 +10,37 @@ use crate::notify::testkit::service_channel;
 /// Opens an incident after each gap (in seconds) and delivers everything. Returns the second at
 /// which each message was sent. The wall clock jumps by `clock_step` seconds before each incident.
 fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u64> {
-    let (mut desk, channel) = (Desk::new(), service_channel(A, service));
+    let (mut fixture, channel) = (Desk::new(), service_channel(A, service));
     let (mut times, mut second) = (Vec::new(), 0);
-    let mut deliver = |desk: &mut Desk, mut started: Vec<u64>, second| {
-        while let Some(id) = started.pop().or_else(|| Some(desk.digests.pop()?[0])) {
+    let mut deliver = |fixture: &mut Desk, mut started: Vec<u64>, second| {
+        while let Some(id) = started.pop().or_else(|| Some(fixture.digests.pop()?[0])) {
             times.push(second);
-            started.extend(desk.deliver(id));
+            started.extend(fixture.deliver(id));
         }
     };
     for (n, gap) in (1..=u8::MAX).zip(gaps.iter().chain(&[60])) {
         for _ in 0..*gap {
             second += 1;
-            let started = desk.wait(1);
-            deliver(&mut desk, started, second);
+            let started = fixture.wait(1);
+            deliver(&mut fixture, started, second);
         }
         if usize::from(n) > gaps.len() {
             break;
         }
-        desk.set_clock(clock_step);
+        fixture.set_clock(clock_step);
         // The worker does this before every batch of rows.
-        desk.machine.configure_channel(channel.id, Some(&channel));
-        let started = desk.add(vec![Row {
-            created_at: desk.now,
-            next_at: desk.now,
+        fixture
+            .machine
+            .configure_channel(channel.id, Some(&channel));
+        let started = fixture.add(vec![Row {
+            created_at: fixture.now,
+            next_at: fixture.now,
             ..opened(n.into(), n, A)
         }]);
-        deliver(&mut desk, started, second);
+        deliver(&mut fixture, started, second);
     }
     // Everything was delivered, and nothing was copied to the fallback channel.
-    assert_eq!((desk.stored.len(), desk.log.len()), (0, gaps.len()));
+    assert_eq!((fixture.stored.len(), fixture.log.len()), (0, gaps.len()));
     times
 }
 

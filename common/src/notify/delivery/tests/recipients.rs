@@ -24,85 +24,90 @@ fn gone(receiver: &str) -> Refusal {
     refusal(receiver, FailureKind::Permanent, "550 no such mailbox")
 }
 
-/// The first row of a receiver's own that a desk makes.
+/// The ID of the first entry that a fixture creates, such as a per-recipient retry.
 const APART: u64 = 1_001;
 
 #[test]
 fn only_temporarily_rejected_recipients_are_retried() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(
-        desk.finish(1, reached_but(vec![gone("ann"), full("bob")])),
+        fixture.finish(1, reached_but(vec![gone("ann"), full("bob")])),
         NONE
     );
-    assert_eq!(desk.state(1), &RowState::Sent(START));
-    let apart = desk.stored[&APART].clone();
-    assert_eq!(apart.recipients.only.as_deref(), Some("bob"));
+    assert_eq!(fixture.state(1), &RowState::Sent(START));
+    let individual = fixture.stored[&APART].clone();
+    assert_eq!(individual.recipients.only.as_deref(), Some("bob"));
     assert_eq!(
-        (apart.attempts, apart.last_error.as_str()),
+        (individual.attempts, individual.last_error.as_str()),
         (1, "452 mailbox full")
     );
-    assert_ne!(apart.key, desk.log[&1].key);
-    assert_eq!(desk.stored.len(), 1);
-    assert_eq!(desk.wait(5), [APART]);
-    desk.deliver(APART);
-    assert!(desk.stored.is_empty());
+    assert_ne!(individual.key, fixture.log[&1].key);
+    assert_eq!(fixture.stored.len(), 1);
+    assert_eq!(fixture.wait(5), [APART]);
+    fixture.deliver(APART);
+    assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    desk.finish(1, reached_but(vec![full("bob")]));
-    while desk.now.since(START) < FAILING_AFTER + FAILING_AFTER {
-        desk.wait(5)
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    fixture.finish(1, reached_but(vec![full("bob")]));
+    while fixture.now.since(START) < FAILING_AFTER + FAILING_AFTER {
+        fixture
+            .wait(5)
             .into_iter()
-            .for_each(|row| drop(desk.fail(row)));
+            .for_each(|row| drop(fixture.fail(row)));
     }
     let channel = channel_id(A);
-    assert_eq!(desk.reports, [Report::Working { channel }]);
-    assert_eq!(desk.stored.keys().copied().collect::<Vec<_>>(), [APART]);
+    assert_eq!(fixture.reports, [Report::Working { channel }]);
+    assert_eq!(fixture.stored.keys().copied().collect::<Vec<_>>(), [APART]);
 }
 
 #[test]
 fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    desk.finish(1, reached_but(vec![full("bob")]));
-    assert_eq!(desk.add(vec![resolved(2, 1, A)]), [2]);
-    assert_eq!(desk.stored[&2].recipients.without, ["bob"]);
-    desk.deliver(2);
-    assert_eq!(desk.restart(), NONE, "bob is asked again when that is due");
-    assert_eq!(desk.wait(5), [APART]);
-    assert_eq!(desk.deliver(APART), [APART + 1]);
-    let end = &desk.stored[&(APART + 1)];
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    fixture.finish(1, reached_but(vec![full("bob")]));
+    assert_eq!(fixture.add(vec![resolved(2, 1, A)]), [2]);
+    assert_eq!(fixture.stored[&2].recipients.without, ["bob"]);
+    fixture.deliver(2);
+    assert_eq!(
+        fixture.restart(),
+        NONE,
+        "bob is asked again when that is due"
+    );
+    assert_eq!(fixture.wait(5), [APART]);
+    assert_eq!(fixture.deliver(APART), [APART + 1]);
+    let end = &fixture.stored[&(APART + 1)];
     assert_eq!((end.seq, end.recipients.only.as_deref()), (2, Some("bob")));
-    desk.deliver(APART + 1);
-    assert!(desk.stored.is_empty(), "all is forgotten with the end");
+    fixture.deliver(APART + 1);
+    assert!(fixture.stored.is_empty(), "all is forgotten with the end");
 }
 
 #[test]
 fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
     let refusals = vec![full("bob"), gone("ann")];
     let reached = false;
     let answer = Answer::ByReceiver { reached, refusals };
-    assert_eq!(desk.finish(1, answer), NONE);
-    let row = &desk.stored[&1];
+    assert_eq!(fixture.finish(1, answer), NONE);
+    let row = &fixture.stored[&1];
     assert_eq!(row.recipients.without, ["ann"]);
     assert_eq!(
         row.last_error,
         "ann: 550 no such mailbox; bob: 452 mailbox full"
     );
-    assert_eq!(desk.wait(10), [1]);
+    assert_eq!(fixture.wait(10), [1]);
     let refusals = vec![gone("bob")];
     assert_eq!(
-        desk.finish(1, Answer::ByReceiver { reached, refusals }),
+        fixture.finish(1, Answer::ByReceiver { reached, refusals }),
         [APART]
     );
-    assert!(matches!(desk.state(1), RowState::Dead(_)));
-    let copy = &desk.stored[&APART];
+    assert!(matches!(fixture.state(1), RowState::Dead(_)));
+    let copy = &fixture.stored[&APART];
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(
         copy.recipients,
@@ -113,48 +118,51 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
 
 #[test]
 fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
-    let mut desk = Desk::new();
-    desk.add(vec![opened(1, 1, A)]);
-    let refused = Answer::ByReceiver {
+    let mut fixture = Desk::new();
+    fixture.add(vec![opened(1, 1, A)]);
+    let rejected = Answer::ByReceiver {
         reached: false,
         refusals: vec![
             refusal("ann", FailureKind::Doubtful, "504 Helo command rejected"),
             full("bob"),
         ],
     };
-    desk.finish(1, refused.clone());
-    desk.wait(2 * DOUBT.as_secs());
-    desk.finish(1, refused);
-    assert_eq!(desk.stored[&1].state, RowState::Pending);
+    fixture.finish(1, rejected.clone());
+    fixture.wait(2 * DOUBT.as_secs());
+    fixture.finish(1, rejected);
+    assert_eq!(fixture.stored[&1].state, RowState::Pending);
 }
 
 #[test]
 fn a_test_is_not_retried_after_a_temporary_rejection() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
-    desk.add(vec![test]);
-    desk.finish(1, reached_but(vec![full("bob")]));
-    assert!(desk.stored.is_empty());
+    fixture.add(vec![test]);
+    fixture.finish(1, reached_but(vec![full("bob")]));
+    assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn the_backlog_of_one_recipient_does_not_block_the_channel() {
-    let mut desk = Desk::new();
+    let mut fixture = Desk::new();
     let rows: Vec<Row> = (0..20).map(|n| opened(n, n as u8, B)).collect();
-    let mut tried = desk.add(rows);
+    let mut tried = fixture.add(rows);
     while let Some(row) = tried.pop() {
         let refusals = (0..12).map(|n| full(&n.to_string())).collect();
-        tried.extend(desk.finish(row, reached_but(refusals)));
+        tried.extend(fixture.finish(row, reached_but(refusals)));
     }
-    let apart = desk.wait(60);
-    assert_eq!(apart.len(), Limits::default().per_channel);
-    assert_eq!(desk.add(vec![opened(50, 50, B)]), [50]);
+    let individual = fixture.wait(60);
+    assert_eq!(individual.len(), Limits::default().per_channel);
+    assert_eq!(fixture.add(vec![opened(50, 50, B)]), [50]);
 }
 
 #[test]
 fn rejections_are_summarized_in_one_line_of_limited_length() {
     let refusals: Vec<Refusal> = (0..50).map(|n| full(&format!("r{n}"))).collect();
-    let told = Refusal::told(&refusals);
-    assert!(told.starts_with("r0: 452 mailbox full; r1: "), "{told}");
-    assert!(told.ends_with("; and 40 more"), "{told}");
+    let summary = Refusal::told(&refusals);
+    assert!(
+        summary.starts_with("r0: 452 mailbox full; r1: "),
+        "{summary}"
+    );
+    assert!(summary.ends_with("; and 40 more"), "{summary}");
 }

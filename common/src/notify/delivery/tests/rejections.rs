@@ -5,24 +5,24 @@ use crate::notify::service::slack::SLACK;
 use crate::notify::testkit::service_channel;
 
 /// Adds one notification to channel `B` for each incident, at the current time.
-fn open(desk: &mut Desk, incidents: impl IntoIterator<Item = u8>) -> Vec<u64> {
-    let now = desk.now;
+fn open(fixture: &mut Desk, incidents: impl IntoIterator<Item = u8>) -> Vec<u64> {
+    let now = fixture.now;
     let row = |n: u8| Row {
         created_at: now,
         next_at: now,
         ..opened(n.into(), n, B)
     };
-    desk.add(incidents.into_iter().map(row).collect())
+    fixture.add(incidents.into_iter().map(row).collect())
 }
 
 /// Responds to every request for `seconds` with `status`. Returns the number of requests.
-fn respond(desk: &mut Desk, mut started: Vec<u64>, status: u16, seconds: u64) -> usize {
+fn respond(fixture: &mut Desk, mut started: Vec<u64>, status: u16, seconds: u64) -> usize {
     let mut requests = 0;
     for second in 0..=seconds {
-        started.extend(desk.wait(second.min(1)));
+        started.extend(fixture.wait(second.min(1)));
         while let Some(id) = started.pop() {
             requests += 1;
-            started.extend(desk.finish(id, Answer::of_status(status, None)));
+            started.extend(fixture.finish(id, Answer::of_status(status, None)));
         }
     }
     requests
@@ -30,102 +30,102 @@ fn respond(desk: &mut Desk, mut started: Vec<u64>, status: u16, seconds: u64) ->
 
 /// A channel that has rejected 40 notifications for an hour.
 fn backed_off() -> Desk {
-    let mut desk = Desk::new();
-    let started = open(&mut desk, 1..=40);
-    respond(&mut desk, started, 400, 3_600);
-    desk
+    let mut fixture = Desk::new();
+    let started = open(&mut fixture, 1..=40);
+    respond(&mut fixture, started, 400, 3_600);
+    fixture
 }
 
 #[test]
 fn repeated_4xx_responses_back_off_the_whole_channel() {
     for status in [400, 401, 403, 404, 429] {
-        let mut desk = Desk::new();
-        let started = open(&mut desk, 1..=40);
-        let first = respond(&mut desk, started, status, 127);
+        let mut fixture = Desk::new();
+        let started = open(&mut fixture, 1..=40);
+        let first = respond(&mut fixture, started, status, 127);
         assert!((9..=20).contains(&first), "{status}: {first}");
-        respond(&mut desk, Vec::new(), status, 1_800);
-        assert_eq!(respond(&mut desk, Vec::new(), status, 3_600), 12);
-        assert!(matches!(desk.reports[..], [Report::Failing { .. }]));
+        respond(&mut fixture, Vec::new(), status, 1_800);
+        assert_eq!(respond(&mut fixture, Vec::new(), status, 3_600), 12);
+        assert!(matches!(fixture.reports[..], [Report::Failing { .. }]));
     }
 }
 
 #[test]
 fn server_errors_and_timeouts_do_not_back_off_the_channel() {
     for status in [408, 425, 503] {
-        let mut desk = Desk::new();
-        let started = open(&mut desk, 1..=40);
-        assert_eq!(respond(&mut desk, started, status, 0), 40, "{status}");
+        let mut fixture = Desk::new();
+        let started = open(&mut fixture, 1..=40);
+        assert_eq!(respond(&mut fixture, started, status, 0), 40, "{status}");
     }
 }
 
 #[test]
 fn one_delivery_ends_the_backoff() {
-    let mut desk = backed_off();
-    assert_eq!(respond(&mut desk, Vec::new(), 200, 305), 40);
-    assert!(desk.stored.is_empty());
+    let mut fixture = backed_off();
+    assert_eq!(respond(&mut fixture, Vec::new(), 200, 305), 40);
+    assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn saving_the_channel_ends_the_backoff() {
-    let mut desk = backed_off();
-    let started = ids(desk.on(Input::ChannelSaved(channel_id(B))));
-    assert_eq!(respond(&mut desk, started, 200, 5), 40);
+    let mut fixture = backed_off();
+    let started = ids(fixture.on(Input::ChannelSaved(channel_id(B))));
+    assert_eq!(respond(&mut fixture, started, 200, 5), 40);
 }
 
 #[test]
 fn a_test_is_sent_during_the_backoff_and_ends_it_only_if_it_succeeds() {
-    let mut desk = backed_off();
+    let mut fixture = backed_off();
     for (id, status, requests) in [(100, 400, 1), (101, 200, 41)] {
-        let test = test_row(channel_id(B), &id.to_string(), id, desk.now);
-        assert_eq!(desk.add(vec![test]), [id]);
-        assert_eq!(respond(&mut desk, vec![id], status, 5), requests);
+        let test = test_row(channel_id(B), &id.to_string(), id, fixture.now);
+        assert_eq!(fixture.add(vec![test]), [id]);
+        assert_eq!(respond(&mut fixture, vec![id], status, 5), requests);
     }
 }
 
 #[test]
 fn one_rejected_notification_never_delays_another() {
-    let mut desk = Desk::new();
-    let started = open(&mut desk, [1]);
-    assert!(respond(&mut desk, started, 400, 60) > 3);
-    assert_eq!(open(&mut desk, [2]), [2]);
+    let mut fixture = Desk::new();
+    let started = open(&mut fixture, [1]);
+    assert!(respond(&mut fixture, started, 400, 60) > 3);
+    assert_eq!(open(&mut fixture, [2]), [2]);
     // Nor does it delay a retry.
-    desk.fail(2);
-    assert!(desk.machine.next_attempt(&desk.stored[&2]) <= desk.now + RETRY_MIN);
+    fixture.fail(2);
+    assert!(fixture.machine.next_attempt(&fixture.stored[&2]) <= fixture.now + RETRY_MIN);
 }
 
 #[test]
 fn retries_of_rejected_notifications_do_not_delay_a_new_one() {
-    let mut desk = backed_off();
-    while respond(&mut desk, Vec::new(), 400, 1) == 0 {}
-    assert_eq!(open(&mut desk, [41]), [41]);
+    let mut fixture = backed_off();
+    while respond(&mut fixture, Vec::new(), 400, 1) == 0 {}
+    assert_eq!(open(&mut fixture, [41]), [41]);
 }
 
 #[test]
 fn the_newest_notification_goes_first_during_the_backoff() {
-    let mut desk = Desk::new();
-    let started = open(&mut desk, 1..=40);
-    respond(&mut desk, started, 400, 0);
-    assert_eq!(open(&mut desk, [41]), NONE);
-    let expected = desk.now + Duration::from_secs(10);
-    assert_eq!(desk.machine.next_attempt(&desk.stored[&41]), expected);
-    assert_eq!(desk.machine.next_wake(), Some(expected));
-    desk.set_clock(-3_600);
-    assert_eq!(desk.wait(9), NONE);
-    assert_eq!(desk.wait(1), [41]);
+    let mut fixture = Desk::new();
+    let started = open(&mut fixture, 1..=40);
+    respond(&mut fixture, started, 400, 0);
+    assert_eq!(open(&mut fixture, [41]), NONE);
+    let expected = fixture.now + Duration::from_secs(10);
+    assert_eq!(fixture.machine.next_attempt(&fixture.stored[&41]), expected);
+    assert_eq!(fixture.machine.next_wake(), Some(expected));
+    fixture.set_clock(-3_600);
+    assert_eq!(fixture.wait(9), NONE);
+    assert_eq!(fixture.wait(1), [41]);
 }
 
 #[test]
 fn new_notifications_do_not_starve_an_older_one() {
-    let mut desk = backed_off();
-    let started = open(&mut desk, [41]);
-    assert_eq!(respond(&mut desk, started, 400, 0), 1);
-    assert_eq!(open(&mut desk, 42..=45), NONE);
+    let mut fixture = backed_off();
+    let started = open(&mut fixture, [41]);
+    assert_eq!(respond(&mut fixture, started, 400, 0), 1);
+    assert_eq!(open(&mut fixture, 42..=45), NONE);
     let mut order = Vec::new();
     for _ in 0..125 {
-        let mut started = desk.wait(1);
+        let mut started = fixture.wait(1);
         while let Some(id) = started.pop() {
             order.push(id);
-            started.extend(desk.finish(id, Answer::of_status(400, None)));
+            started.extend(fixture.finish(id, Answer::of_status(400, None)));
         }
     }
     order.retain(|id| *id > 41);
@@ -137,27 +137,27 @@ fn new_notifications_do_not_starve_an_older_one() {
 
 #[test]
 fn the_fallback_gets_its_copies_during_the_backoff() {
-    let mut desk = Desk::new();
-    let mut started = desk.add((1..=40).map(|n| opened(n.into(), n, A)).collect());
+    let mut fixture = Desk::new();
+    let mut started = fixture.add((1..=40).map(|n| opened(n.into(), n, A)).collect());
     for seconds in [0, COPY_AFTER.as_secs()] {
-        started.extend(desk.wait(seconds));
+        started.extend(fixture.wait(seconds));
         while let Some(id) = started.pop() {
             let status = if id >= COPY { 200 } else { 401 };
-            started.extend(desk.finish(id, Answer::of_status(status, None)));
+            started.extend(fixture.finish(id, Answer::of_status(status, None)));
         }
     }
-    assert!((COPY..COPY + 40).all(|id| matches!(desk.state(id), RowState::Sent(_))));
+    assert!((COPY..COPY + 40).all(|id| matches!(fixture.state(id), RowState::Sent(_))));
 }
 
 #[test]
 fn notifications_expire_during_the_backoff_without_a_request_each() {
-    let mut desk = backed_off();
-    desk.add(vec![resolved(50, 1, B)]);
-    let started = desk.wait(EXPIRY.as_secs());
-    assert_eq!(respond(&mut desk, started, 400, 0), 1);
-    assert!(desk.stored.is_empty());
+    let mut fixture = backed_off();
+    fixture.add(vec![resolved(50, 1, B)]);
+    let started = fixture.wait(EXPIRY.as_secs());
+    assert_eq!(respond(&mut fixture, started, 400, 0), 1);
+    assert!(fixture.stored.is_empty());
     let dead = RowState::Dead("gave up after 24h: HTTP 400".to_owned());
-    assert!(desk.log.values().all(|row| row.state == dead));
+    assert!(fixture.log.values().all(|row| row.state == dead));
 }
 
 #[test]
@@ -173,14 +173,16 @@ fn a_pushover_channel_uses_two_connections() {
             template: None,
             headers: BTreeMap::new(),
         };
-        let (mut desk, channel) = (
+        let (mut fixture, channel) = (
             Desk::new(),
             Channel {
                 kind,
                 ..service_channel(B, &SLACK)
             },
         );
-        desk.machine.configure_channel(channel.id, Some(&channel));
-        assert_eq!(open(&mut desk, 1..=40).len(), expected);
+        fixture
+            .machine
+            .configure_channel(channel.id, Some(&channel));
+        assert_eq!(open(&mut fixture, 1..=40).len(), expected);
     }
 }

@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn another_hosts_url_keeps_its_path() {
-        for (given, posted) in [
+        for (input, posted) in [
             (
                 "http://127.0.0.1:9/api/webhooks/12/x",
                 "http://127.0.0.1:9/api/webhooks/12/x?wait=true",
@@ -194,8 +194,8 @@ mod tests {
                 "https://notdiscord.com/hook?key=1&wait=true",
             ),
         ] {
-            assert_eq!(Endpoint::of(given).url, posted);
-            assert!(!Endpoint::is_discord_webhook(given), "{given}");
+            assert_eq!(Endpoint::of(input).url, posted);
+            assert!(!Endpoint::is_discord_webhook(input), "{input}");
         }
     }
 

@@ -43,8 +43,8 @@ fn up_is_a_green_embed_with_a_field_for_each_fact() {
 
 #[test]
 fn markup_in_a_target_response_is_escaped() {
-    let said = "@everyone <@123> [click](https://evil.example) **bold** `x` \\";
-    let payload = of(said, &[TransitionKind::Opened]);
+    let response = "@everyone <@123> [click](https://evil.example) **bold** `x` \\";
+    let payload = of(response, &[TransitionKind::Opened]);
     assert_eq!(
         payload["embeds"][0]["fields"][0]["value"],
         "@\u{200b}everyone \\<\u{200b}@\u{200b}123\\> \\[click\\]\u{200b}\\(https\\://evil.example\\) \

@@ -88,7 +88,6 @@ fn a_test_has_no_link_and_no_empty_attachment() {
     assert!(read(&bare).get("attachments").is_none());
 }
 
-/// A payload whose reason is this text.
 fn saying(reason: &str) -> Value {
     let mut incident = incident(Scope::Global);
     reason.clone_into(&mut incident.reason.text);
@@ -97,8 +96,8 @@ fn saying(reason: &str) -> Value {
     read(&Message::render(&body, &BTreeMap::new(), None))
 }
 
-/// What is read as a mention: by Mattermost an `@` at the beginning of a word, by Rocket.Chat one
-/// behind white space, by both what Slack has for it.
+/// Whether the text contains a mention. Mattermost recognizes `@` at the start of a word,
+/// Rocket.Chat after whitespace, and both recognize Slack's syntax.
 fn calls(text: &str) -> bool {
     let text = text.replace("&lt;", "<").replace("&gt;", ">");
     let is_name = |c: char| c.is_alphanumeric() || ".-_".contains(c);
@@ -112,24 +111,28 @@ fn calls(text: &str) -> bool {
 
 #[test]
 fn a_target_response_creates_no_mention_on_any_compatible_service() {
-    let said = "@all @channel @here @everyone @ada.l <!channel> <@U123> <!subteam^S1> -@all";
-    let payload = saying(said);
+    let response = "@all @channel @here @everyone @ada.l <!channel> <@U123> <!subteam^S1> -@all";
+    let payload = saying(response);
     for (text, _) in texts(&payload) {
         assert!(!calls(&text), "{text}");
     }
     let shown = payload["text"].as_str().unwrap().replace(chat::BREAK, "");
     let shown = shown.replace("&lt;", "<").replace("&gt;", ">");
-    assert!(shown.contains(said), "it reads as it was: {shown}");
+    assert!(shown.contains(response), "it reads as it was: {shown}");
 }
 
 #[test]
 fn a_target_response_creates_no_link() {
-    let said = "<https://evil.example|click> [bank](https://evil.example) & https://evil.example";
-    let payload = saying(said);
+    let response =
+        "<https://evil.example|click> [bank](https://evil.example) & https://evil.example";
+    let payload = saying(response);
     let text = payload["text"].as_str().unwrap();
-    let (said, own) = text.rsplit_once('\n').unwrap();
+    let (response, own) = text.rsplit_once('\n').unwrap();
     assert!(own.starts_with("https://mon.example.org/incidents/"));
-    assert!(!said.contains("://") && !said.contains("]("), "{said}");
+    assert!(
+        !response.contains("://") && !response.contains("]("),
+        "{response}"
+    );
     let facts = payload["attachments"][0]["blocks"][0]["text"].clone();
     assert_eq!(facts["verbatim"], true, "a plain address stays one");
     let facts = facts["text"].as_str().unwrap();
@@ -139,8 +142,8 @@ fn a_target_response_creates_no_link() {
 
 #[test]
 fn facts_with_formatting_are_sent_as_plain_text() {
-    let reason = |said: &str| saying(said)["attachments"][0]["blocks"][0]["text"].clone();
-    for said in [
+    let reason = |response: &str| saying(response)["attachments"][0]["blocks"][0]["text"].clone();
+    for response in [
         "*bold*",
         "a _b c_ d",
         "~gone~",
@@ -148,15 +151,15 @@ fn facts_with_formatting_are_sent_as_plain_text() {
         "(*b*)",
     ] {
         let shown =
-            json!({ "type": "plain_text", "text": format!("Reason: {said}"), "emoji": false });
-        assert_eq!(reason(said), shown);
+            json!({ "type": "plain_text", "text": format!("Reason: {response}"), "emoji": false });
+        assert_eq!(reason(response), shown);
     }
-    for said in ["nightly_db_cleanup", "2 * 3 * 4", "0 2 * * *", "a `tick"] {
-        assert_eq!(reason(said)["type"], "mrkdwn", "{said}");
+    for response in ["nightly_db_cleanup", "2 * 3 * 4", "0 2 * * *", "a `tick"] {
+        assert_eq!(reason(response)["type"], "mrkdwn", "{response}");
     }
 }
 
-/// Every text of a payload with the most that Slack takes of it.
+/// Every text in a payload, with Slack's length limit for it.
 fn texts(payload: &Value) -> Vec<(String, usize)> {
     let attached = payload["attachments"][0]["blocks"].as_array();
     let blocks = payload["blocks"].as_array().unwrap().iter();

@@ -91,8 +91,8 @@ mod tests {
             never_finished: true,
             ..ping("start")
         };
-        let words = ["log", "exit 3", "exit 0", "start", "fail", "success"];
-        let pings: Vec<v1::Ping> = words.map(ping).into_iter().chain([lost]).collect();
+        let signals = ["log", "exit 3", "exit 0", "start", "fail", "success"];
+        let pings: Vec<v1::Ping> = signals.map(ping).into_iter().chain([lost]).collect();
         let (marks, legend) = line(&pings, 80, false);
         assert_eq!(marks, "!●✗▶●✗·");
         assert_eq!(
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn symbols_are_ascii_without_a_utf_8_locale() {
         let with = |name: &'static str, value: &'static str| {
-            is_ascii(move |asked| (asked == name).then(|| value.to_owned()))
+            is_ascii(move |variable| (variable == name).then(|| value.to_owned()))
         };
         assert!(with("LANG", "C") && with("LC_ALL", "POSIX") && with("LANG", "de_DE.ISO-8859-1"));
         assert!(!with("LANG", "de_DE.UTF-8") && !with("LC_CTYPE", "C.utf8"));

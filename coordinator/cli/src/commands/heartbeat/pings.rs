@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn a_ping_row_shows_the_result_of_the_run() {
         let row = row(&ping());
-        let wanted = [
+        let expected = [
             "7",
             "2026-03-01 10:02:03",
             "exit 3",
@@ -202,7 +202,7 @@ mod tests {
             "nightly-1",
             "192.0.2.7",
         ];
-        assert_eq!(row, wanted);
+        assert_eq!(row, expected);
     }
 
     #[test]

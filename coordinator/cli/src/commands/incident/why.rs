@@ -216,8 +216,8 @@ mod tests {
             text.contains("  eu-west  none: its agent is gone"),
             "{text}"
         );
-        let seen = "us-east  down, confirmed: 503 Service Unavailable; 2s old, 2 in a row";
-        assert!(text.contains(seen), "{text}");
+        let expected = "us-east  down, confirmed: 503 Service Unavailable; 2s old, 2 in a row";
+        assert!(text.contains(expected), "{text}");
         assert!(text.contains("Otherwise  one vote less"), "{text}");
     }
 }

@@ -344,8 +344,8 @@ mod tests {
 
     use Verdict::{Down, Undecided, Up};
 
-    /// Rows of regions that saw `u`p, `s`low, `d`own, or nothing conclusive.
-    fn rows(seen: &str) -> Vec<v1::CheckRow> {
+    /// One row per letter: `u` is up, `s` is slow, `d` is down, and any other is inconclusive.
+    fn rows(outcomes: &str) -> Vec<v1::CheckRow> {
         let row = |letter| v1::CheckRow {
             outcome: match letter {
                 'u' => v1::Outcome::Up,
@@ -356,7 +356,7 @@ mod tests {
             .into(),
             ..Default::default()
         };
-        seen.chars().map(row).collect()
+        outcomes.chars().map(row).collect()
     }
 
     #[test]
@@ -377,9 +377,13 @@ mod tests {
             ("2", "uud-", Up),
             ("3", "uudd", Undecided),
         ];
-        for (word, seen, expected) in all {
-            let required = Required::Rule(word.to_owned());
-            assert_eq!(verdict(&rows(seen), &required), expected, "{word}: {seen}");
+        for (rule, outcomes, expected) in all {
+            let required = Required::Rule(rule.to_owned());
+            assert_eq!(
+                verdict(&rows(outcomes), &required),
+                expected,
+                "{rule}: {outcomes}"
+            );
         }
     }
 
@@ -397,14 +401,14 @@ mod tests {
             ..Default::default()
         };
         let up = v1::CheckRow::default();
-        let said = reasons(&[
+        let lines = reasons(&[
             row("eu-west", text),
             row("us-east", text),
             row("x", "y"),
             up,
         ]);
-        assert_eq!(said[0], "eu-west, us-east:");
-        let (long, short) = said[1..].split_at(said.len() - 3);
+        assert_eq!(lines[0], "eu-west, us-east:");
+        let (long, short) = lines[1..].split_at(lines.len() - 3);
         assert!(long.iter().all(|line| line.len() <= 80), "{long:#?}");
         let words = long.iter().flat_map(|line| line.split_whitespace());
         assert_eq!(words.collect::<Vec<_>>().join(" "), text);
@@ -417,15 +421,19 @@ mod tests {
             text: "503 Service Unavailable".to_owned(),
             ..Default::default()
         };
-        let seen = v1::Observation {
+        let observation = v1::Observation {
             redirects: ["https://a.example/", "https://login.example/"]
                 .map(str::to_owned)
                 .into(),
             ..Default::default()
         };
-        let said = "503 Service Unavailable (redirected to https://login.example/)";
-        assert_eq!(reason(Some(&why), Some(&seen)), said);
-        assert_eq!(reason(None, Some(&seen)), "", "what is up needs no reason");
+        let expected = "503 Service Unavailable (redirected to https://login.example/)";
+        assert_eq!(reason(Some(&why), Some(&observation)), expected);
+        assert_eq!(
+            reason(None, Some(&observation)),
+            "",
+            "what is up needs no reason"
+        );
         assert_eq!(reason(Some(&why), None), "503 Service Unavailable");
     }
 

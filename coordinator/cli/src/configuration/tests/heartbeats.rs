@@ -59,7 +59,7 @@ heartbeats:
 
 #[test]
 fn schedule_errors_are_reported_with_their_locations() {
-    let said = wrong(
+    let errors = wrong(
         "heartbeats:
   - name: both
     every: 25h
@@ -74,7 +74,7 @@ fn schedule_errors_are_reported_with_their_locations() {
 ",
     );
     assert_eq!(
-        said,
+        errors,
         [
             "a.yaml:4:5: heartbeat both: cron: a heartbeat can have only one schedule, and `every` is already specified at a.yaml:3:5; remove one of them",
             "a.yaml:5:5: heartbeat neither: a heartbeat needs a schedule: every, cron",
@@ -94,7 +94,7 @@ fn schedule_errors_are_reported_with_their_locations() {
 
 #[test]
 fn monitors_and_heartbeats_share_a_namespace() {
-    let said = texts(&[
+    let read = texts(&[
         ("a.yaml", "heartbeats: [{name: api, every: 1h}]"),
         (
             "b.yaml",
@@ -102,7 +102,7 @@ fn monitors_and_heartbeats_share_a_namespace() {
         ),
     ]);
     assert_eq!(
-        said.problems.lines(),
+        read.problems.lines(),
         [
             "b.yaml:1:19: monitor api: name: already used by the heartbeat at a.yaml:1:21; monitors and heartbeats share one namespace, so choose another name",
             "b.yaml:2:21: heartbeat api: duplicate name; first defined at a.yaml:1:21",
@@ -148,7 +148,7 @@ fn coordinator_errors_about_heartbeats_are_mapped_to_source_locations() {
 
 #[test]
 fn default_values_are_not_exported() {
-    let given = right(
+    let original = right(
         "
 heartbeats:
   - {name: plain, every: 25h, grace: 0s, max_run: 0s, severity: critical, post_only: false}
@@ -157,7 +157,7 @@ heartbeats:
      alarm_before_first_ping: true, post_only: true, severity: info, labels: {b: '1', a: x}, notify: [ops]}
 ",
     );
-    let text = serde_saphyr::to_string(&document(&given)).unwrap();
+    let text = serde_saphyr::to_string(&document(&original)).unwrap();
     let written: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
     assert_eq!(
         written,
@@ -172,7 +172,7 @@ heartbeats:
         ]})
     );
     let again = right(&text);
-    assert_eq!(specs(&again)[2], specs(&given)[2], "{text}");
+    assert_eq!(specs(&again)[2], specs(&original)[2], "{text}");
 }
 
 #[test]

@@ -47,9 +47,9 @@ heartbeats:
 
 #[test]
 fn a_map_of_names_is_rejected_in_place_of_a_list() {
-    let said = wrong("monitors:\n  api: {http: {url: x}}\n");
+    let errors = wrong("monitors:\n  api: {http: {url: x}}\n");
     let expected = "a.yaml:2:3: monitors: expected a list; start each item with `- name:`";
-    assert_eq!(said, [expected]);
+    assert_eq!(errors, [expected]);
 }
 
 #[test]
@@ -73,18 +73,18 @@ fn an_empty_secret_variable_is_rejected_and_errors_omit_secrets() {
             })
         },
     );
-    let said = read.problems.lines();
-    assert_eq!(said.len(), 2, "{said:?}");
+    let errors = read.problems.lines();
+    assert_eq!(errors.len(), 2, "{errors:?}");
     assert!(
-        said[0].contains("http.bearer: the environment variable is empty"),
-        "{said:?}"
+        errors[0].contains("http.bearer: the environment variable is empty"),
+        "{errors:?}"
     );
     assert!(
-        said[1].contains("http.bearer: contains multiple lines"),
-        "{said:?}"
+        errors[1].contains("http.bearer: contains multiple lines"),
+        "{errors:?}"
     );
-    assert!(!said.concat().contains("hunter"), "{said:?}");
-    let http = |place: usize| match read.wanted.monitors[place].spec.clone().unwrap().kind {
+    assert!(!errors.concat().contains("hunter"), "{errors:?}");
+    let http = |index: usize| match read.wanted.monitors[index].spec.clone().unwrap().kind {
         Some(v1::monitor_spec::Kind::Http(http)) => http,
         other => panic!("{other:?}"),
     };
@@ -94,7 +94,7 @@ fn an_empty_secret_variable_is_rejected_and_errors_omit_secrets() {
 
 #[test]
 fn a_lookalike_character_is_reported_with_its_location() {
-    for (text, place, named, remedy) in [
+    for (text, location, description, remedy) in [
         (
             "heartbeats:\n  - name:\u{a0}nightly\n    every: 25h\n",
             "2:10",
@@ -138,16 +138,19 @@ fn a_lookalike_character_is_reported_with_its_location() {
             "replace it with `-`",
         ),
     ] {
-        let said = wrong(text).join("\n");
+        let errors = wrong(text).join("\n");
         assert!(
-            said.contains(&format!("found {named} at {place}: {remedy}")),
-            "{text:?}: {said}"
+            errors.contains(&format!("found {description} at {location}: {remedy}")),
+            "{text:?}: {errors}"
         );
     }
-    let said = wrong("heartbeats:\n  - name: a # “nightly”\n    evry: 25h\n").join("\n");
-    assert!(!said.contains("quote"), "a comment breaks nothing: {said}");
-    let said = wrong("heartbeats:\n\t- name: a\n").join("\n");
-    assert!(said.contains("2:") && said.contains("tab"), "{said}");
+    let errors = wrong("heartbeats:\n  - name: a # “nightly”\n    evry: 25h\n").join("\n");
+    assert!(
+        !errors.contains("quote"),
+        "a comment breaks nothing: {errors}"
+    );
+    let errors = wrong("heartbeats:\n\t- name: a\n").join("\n");
+    assert!(errors.contains("2:") && errors.contains("tab"), "{errors}");
 }
 
 #[test]
@@ -157,15 +160,15 @@ fn an_unrendered_template_is_reported() {
         "heartbeats:\n  {% for s in all %}\n  - name: a\n    every: 25h\n",
         "heartbeats:\n  - name: a\n    every: \"{{ every }}\"\n",
     ] {
-        let said = wrong(text).join("\n");
-        let named = "looks like an unrendered template: render it first";
-        assert!(said.contains(named), "{text:?}: {said}");
+        let errors = wrong(text).join("\n");
+        let expected = "looks like an unrendered template: render it first";
+        assert!(errors.contains(expected), "{text:?}: {errors}");
     }
-    let said = wrong("heartbeats:\n  - name: a # {{ s }}\n    evry: 25h\n").join("\n");
-    assert!(!said.contains("template"), "{said}");
+    let errors = wrong("heartbeats:\n  - name: a # {{ s }}\n    evry: 25h\n").join("\n");
+    assert!(!errors.contains("template"), "{errors}");
 }
 
-/// What is said of a monitor with this URL whose URL the coordinator refuses.
+/// The errors that are reported when the coordinator rejects this monitor URL.
 fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
     let text = format!("monitors:\n  - name: a\n    http: {{url: {url}}}\n");
     let mut read = texts(&[("a.yaml", &text)]);
@@ -179,27 +182,30 @@ fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
 
 #[test]
 fn an_unset_variable_is_reported_once() {
-    let said = refused_url(
+    let errors = refused_url(
         "\"${SHOP_URL}\"",
         "`${SHOP_URL}` is not a valid URL",
         "use https://…",
     );
-    assert_eq!(said.len(), 1, "{said:?}");
+    assert_eq!(errors.len(), 1, "{errors:?}");
     assert!(
-        said[0].contains("environment variable SHOP_URL is not set"),
-        "{said:?}"
+        errors[0].contains("environment variable SHOP_URL is not set"),
+        "{errors:?}"
     );
-    let said = refused_url("\"$${x}\"", "`${x}` is not a valid URL", "use https://…");
+    let errors = refused_url("\"$${x}\"", "`${x}` is not a valid URL", "use https://…");
     assert!(
-        said.len() == 1 && said[0].contains("is not a valid URL"),
-        "{said:?}"
+        errors.len() == 1 && errors[0].contains("is not a valid URL"),
+        "{errors:?}"
     );
 }
 
 #[test]
 fn a_character_quoted_in_an_error_gets_no_second_hint() {
-    let said = refused_url("Ana’s", "wrong", "remove `’`");
-    assert!(said.len() == 1 && !said[0].contains("U+2019"), "{said:?}");
+    let errors = refused_url("Ana’s", "wrong", "remove `’`");
+    assert!(
+        errors.len() == 1 && !errors[0].contains("U+2019"),
+        "{errors:?}"
+    );
 }
 
 #[test]
@@ -210,7 +216,7 @@ fn prune_rejects_files_that_define_nothing() {
         read.problems.lines()
     };
     let one = "monitors: [{name: a, http: {url: x}}]";
-    for silent in [
+    for empty in [
         "",
         " \n",
         "# monitors: []\n",
@@ -220,22 +226,22 @@ fn prune_rejects_files_that_define_nothing() {
         "monitors:\n",
         "x-a: 1",
     ] {
-        let said = refused(&[("a.yaml", silent)]);
-        assert_eq!(said.len(), 1, "{silent:?}: {said:?}");
+        let lines = refused(&[("a.yaml", empty)]);
+        assert_eq!(lines.len(), 1, "{empty:?}: {lines:?}");
         assert!(
-            said[0].starts_with("a.yaml: ") && said[0].contains("`monitors: []`"),
-            "{said:?}"
+            lines[0].starts_with("a.yaml: ") && lines[0].contains("`monitors: []`"),
+            "{lines:?}"
         );
-        let beside = refused(&[("a.yaml", one), ("b.yaml", silent)]);
-        assert_eq!(beside.len(), 1, "{silent:?}: {beside:?}");
-        assert!(beside[0].starts_with("b.yaml: "), "{beside:?}");
+        let combined = refused(&[("a.yaml", one), ("b.yaml", empty)]);
+        assert_eq!(combined.len(), 1, "{empty:?}: {combined:?}");
+        assert!(combined[0].starts_with("b.yaml: "), "{combined:?}");
     }
     assert_eq!(
         refused(&[("a.yaml", "regions: [{name: us-east}]")]).len(),
         1
     );
-    for said in [one, "monitors: []", "heartbeats: []", "{\"monitors\": []}"] {
-        assert_eq!(refused(&[("a.yaml", said)]), [""; 0], "{said}");
+    for lines in [one, "monitors: []", "heartbeats: []", "{\"monitors\": []}"] {
+        assert_eq!(refused(&[("a.yaml", lines)]), [""; 0], "{lines}");
     }
 }
 

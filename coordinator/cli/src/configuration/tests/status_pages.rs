@@ -4,10 +4,10 @@ use super::*;
 
 const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\"/>";
 
-/// Reads a file that lies in a folder.
-fn read_in(folder: &Path, text: &str) -> Read {
+/// Parses `text` as a file in the given directory.
+fn read_in(directory: &Path, text: &str) -> Read {
     let file = File {
-        folder: folder.to_owned(),
+        folder: directory.to_owned(),
         ..file("conf/a.yaml", text)
     };
     read_texts(vec![file], &|_| None)
@@ -15,7 +15,7 @@ fn read_in(folder: &Path, text: &str) -> Read {
 
 #[test]
 fn a_page_round_trips() {
-    let given = right(
+    let original = right(
         "
 status_pages:
   - {name: acme, title: Acme, monitors: ['Core/api=Public API', shop], accent: '#1f5f8b',
@@ -23,13 +23,13 @@ status_pages:
   - {name: small, title: Small, monitors: api, language: en}
 ",
     );
-    let [acme, small] = &given.status_pages[..] else {
-        panic!("{given:?}");
+    let [acme, small] = &original.status_pages[..] else {
+        panic!("{original:?}");
     };
     assert_eq!(acme.monitors, ["Core/api=Public API", "shop"]);
     assert_eq!(acme.language(), v1::Language::De);
     assert_eq!(small.monitors, ["api"]);
-    let text = serde_saphyr::to_string(&document(&given)).unwrap();
+    let text = serde_saphyr::to_string(&document(&original)).unwrap();
     assert!(!text.contains("language: en"), "{text}");
     let again = right(&text);
     assert_eq!(again.status_pages[0], *acme);
@@ -49,11 +49,11 @@ fn the_documentation_example_is_valid() {
 
 #[test]
 fn a_logo_path_is_relative_to_its_configuration_file() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::create_dir(folder.path().join("images")).unwrap();
-    std::fs::write(folder.path().join("images/logo.svg"), SVG).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::create_dir(directory.path().join("images")).unwrap();
+    std::fs::write(directory.path().join("images/logo.svg"), SVG).unwrap();
     let page = "status_pages: [{name: acme, title: Acme, monitors: [api], logo: images/logo.svg}]";
-    let read = read_in(folder.path(), page);
+    let read = read_in(directory.path(), page);
     assert_eq!(read.problems.lines(), [""; 0]);
     let logo = &read.wanted.status_pages[0].logo;
     assert!(logo.starts_with("data:image/svg+xml;base64,"), "{logo}");
@@ -64,10 +64,10 @@ fn a_logo_path_is_relative_to_its_configuration_file() {
 
 #[test]
 fn an_invalid_logo_is_reported_once_with_its_location() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("notes.txt"), "no picture").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("notes.txt"), "no picture").unwrap();
     let mut read = read_in(
-        folder.path(),
+        directory.path(),
         "status_pages:
   - name: a
     title: A
@@ -82,11 +82,11 @@ fn an_invalid_logo_is_reported_once_with_its_location() {
         message: "is missing".to_owned(),
         remedy: String::new(),
     }]);
-    let said = read.problems.lines();
-    let begins = "conf/a.yaml:5:11: status page a: logo: missing.png cannot be read: ";
-    assert!(said[0].starts_with(begins), "{said:?}");
+    let errors = read.problems.lines();
+    let prefix = "conf/a.yaml:5:11: status page a: logo: missing.png cannot be read: ";
+    assert!(errors[0].starts_with(prefix), "{errors:?}");
     assert_eq!(
-        said[1..],
+        errors[1..],
         [
             "conf/a.yaml:6:48: status page b: logo: notes.txt: the image is not a PNG or SVG; specify an SVG or PNG file",
             "conf/a.yaml:7:48: status page c: logo: expected a string, found a list",
@@ -96,18 +96,18 @@ fn an_invalid_logo_is_reported_once_with_its_location() {
 
 #[test]
 fn the_total_size_of_referenced_logos_is_limited() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let svg = format!("{SVG}<!--{}-->", "x".repeat(99_000));
-    std::fs::write(folder.path().join("logo.svg"), svg).unwrap();
+    std::fs::write(directory.path().join("logo.svg"), svg).unwrap();
     let page = |n: usize| format!("- {{name: p{n}, title: P, monitors: [api], logo: logo.svg}}\n");
     let pages: String = (0..200).map(page).collect();
-    let read = read_in(folder.path(), &format!("status_pages:\n{pages}"));
-    let said = read.problems.lines();
+    let read = read_in(directory.path(), &format!("status_pages:\n{pages}"));
+    let errors = read.problems.lines();
     assert!(
-        said[0].contains("the combined size of the logos is too large"),
-        "{said:?}"
+        errors[0].contains("the combined size of the logos is too large"),
+        "{errors:?}"
     );
-    assert!((50..150).contains(&said.len()), "{}", said.len());
+    assert!((50..150).contains(&errors.len()), "{}", errors.len());
 }
 
 #[test]

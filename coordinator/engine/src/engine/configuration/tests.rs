@@ -60,11 +60,11 @@ fn new_token() -> PingToken {
 }
 
 fn planned(
-    on: &Configuration,
+    current: &Configuration,
     wanted: &Wanted,
 ) -> Result<Plan, vigilmon_common::problem::Problems> {
     let input = PlanInput {
-        current: on,
+        current: current,
         addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
@@ -184,11 +184,11 @@ fn an_invalid_object_still_satisfies_references() {
         monitors: vec![broken],
         ..Wanted::default()
     };
-    let mut noted = vigilmon_common::problem::Problems::none();
-    noted.add("channels[0].webhook.url", "is no URL", "");
-    let on = Configuration::default();
+    let mut problems = vigilmon_common::problem::Problems::none();
+    problems.add("channels[0].webhook.url", "is no URL", "");
+    let current = Configuration::default();
     let input = PlanInput {
-        current: &on,
+        current: &current,
         addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",
@@ -196,8 +196,8 @@ fn an_invalid_object_still_satisfies_references() {
         project: &vigilmon_common::project::Project::default_project(),
         quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
-    let said = fields(plan(&input, &wanted, noted));
-    assert_eq!(said, ["channels[0].webhook.url", "monitors[0].every"]);
+    let reported = fields(plan(&input, &wanted, problems));
+    assert_eq!(reported, ["channels[0].webhook.url", "monitors[0].every"]);
 }
 
 #[test]
@@ -265,11 +265,11 @@ fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
         monitors: vec![monitor("api"), monitor("shop")],
         ..Wanted::default()
     };
-    let on = Configuration::default();
-    let plan = planned(&on, &first).unwrap();
-    let after = on.with(&plan);
+    let current = Configuration::default();
+    let plan = planned(&current, &first).unwrap();
+    let after = current.with(&plan);
     assert!(
-        on.silenced_by(&after).names.is_empty(),
+        current.silenced_by(&after).names.is_empty(),
         "without routes all are heard of"
     );
     let narrow = Wanted {

@@ -24,8 +24,8 @@ async fn invite(project: &Handle, name: &str) -> Result<String, CommandError> {
 }
 
 /// Signs `owner` up with the project `acme`. Returns its handle and the session's secret.
-async fn sign_up(scene: &Fixture) -> (Handle, String) {
-    let engine = &scene.engine;
+async fn sign_up(fixture: &Fixture) -> (Handle, String) {
+    let engine = &fixture.engine;
     let link = engine.create_sign_up_link(email("owner")).await;
     let link = link.unwrap().unwrap();
     let submit = |name| engine.sign_up(&link, "hash".to_owned(), ProjectName::parse(name).unwrap());
@@ -39,8 +39,8 @@ async fn sign_up(scene: &Fixture) -> (Handle, String) {
 
 #[tokio::test]
 async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
-    let scene = Fixture::start().await;
-    let (acme, _) = sign_up(&scene).await;
+    let fixture = Fixture::start().await;
+    let (acme, _) = sign_up(&fixture).await;
     let owner = email("owner");
     let set_role = |role, by_operator| acme.set_member_role(by(), owner.clone(), role, by_operator);
     let is_last_admin = |error: CommandError| error.to_string().contains("is the last admin");
@@ -59,20 +59,20 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     token.await.unwrap();
     set_role(MemberRole::Viewer, false).await.unwrap();
 
-    let link = invite(&scene.engine, "owner").await.unwrap();
-    let joined = scene
+    let link = invite(&fixture.engine, "owner").await.unwrap();
+    let joined = fixture
         .engine
         .accept_invitation(&link, Joiner::Account(owner.clone()));
     joined.await.unwrap();
-    let removed = scene.engine.remove_account(by(), owner).await;
+    let removed = fixture.engine.remove_account(by(), owner).await;
     assert!(is_last_admin(removed.unwrap_err()));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn invitations_and_single_sign_on_share_the_member_quota() {
-    let scene = Fixture::start().await;
-    let (acme, _) = sign_up(&scene).await;
+    let fixture = Fixture::start().await;
+    let (acme, _) = sign_up(&fixture).await;
     let project = acme.project();
     assert_eq!((project.plan, project.trusted), (Plan::Free, false));
     for index in 1..20 {
@@ -93,36 +93,36 @@ async fn invitations_and_single_sign_on_share_the_member_quota() {
     assert!(matches!(join("late").await, Err(AccountError::Limit(_))));
     join("user2").await.unwrap();
     assert!(acme.is_member("User2@example.com") && !acme.is_member("user3@example.com"));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_session_is_refreshed_in_the_store_and_pruned_when_it_expires() {
-    let scene = Fixture::start().await;
-    let (_, session) = sign_up(&scene).await;
+    let fixture = Fixture::start().await;
+    let (_, session) = sign_up(&fixture).await;
     let almost_idle = IDLE_FOR - Duration::from_hours(1);
-    scene.clock.advance(almost_idle);
-    assert!(scene.engine.account_session(&session).is_some());
+    fixture.clock.advance(almost_idle);
+    assert!(fixture.engine.account_session(&session).is_some());
     // Commands run in order, so the refresh is stored once this one returns.
-    invite(&scene.engine, "guest").await.unwrap();
+    invite(&fixture.engine, "guest").await.unwrap();
 
-    let scene = scene.crash_and_restart(almost_idle).await;
+    let fixture = fixture.crash_and_restart(almost_idle).await;
     let digest = vigilmon_store::token::digest(&session);
-    let accounts = scene.stores.state.load().await.unwrap().accounts;
-    assert!(accounts.session(&digest, scene.now()).is_some());
+    let accounts = fixture.stores.state.load().await.unwrap().accounts;
+    assert!(accounts.session(&digest, fixture.now()).is_some());
 
-    let scene = scene.crash_and_restart(IDLE_FOR).await;
-    assert!(scene.engine.account_session(&session).is_none());
-    assert_eq!(accounts.prune(scene.now(), 10).len(), 2);
+    let fixture = fixture.crash_and_restart(IDLE_FOR).await;
+    assert!(fixture.engine.account_session(&session).is_none());
+    assert_eq!(accounts.prune(fixture.now(), 10).len(), 2);
     let is_pruned = || {
-        scene
+        fixture
             .engine
             .context
             .accounts
             .read()
-            .prune(scene.now(), 1)
+            .prune(fixture.now(), 1)
             .is_empty()
     };
-    scene.until("expired records are pruned", is_pruned).await;
-    scene.stop().await;
+    fixture.until("expired records are pruned", is_pruned).await;
+    fixture.stop().await;
 }

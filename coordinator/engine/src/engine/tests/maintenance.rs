@@ -27,160 +27,160 @@ fn team(name: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("team".to_owned(), name.to_owned())])
 }
 
-async fn add(scene: &Fixture, draft: SilenceDraft) {
-    scene.engine.create_silence(by(), draft).await.unwrap();
+async fn add(fixture: &Fixture, draft: SilenceDraft) {
+    fixture.engine.create_silence(by(), draft).await.unwrap();
 }
 
-async fn edit(scene: &Fixture, id: MonitorId, name: &str, label: &str) {
+async fn edit(fixture: &Fixture, id: MonitorId, name: &str, label: &str) {
     let draft = HeartbeatDraft {
         name: Some(name.to_owned()),
         labels: Some(team(label)),
         ..every(86_400)
     };
     let reference = id.to_string();
-    let edited = scene
+    let edited = fixture
         .engine
         .update_heartbeat(by(), &reference, None, move |_| Ok(draft));
     edited.await.unwrap();
 }
 
-async fn uptime_of(scene: &Fixture, id: MonitorId) -> Uptime {
-    let watched = scene.engine.watched(&id.to_string()).unwrap();
+async fn uptime_of(fixture: &Fixture, id: MonitorId) -> Uptime {
+    let watched = fixture.engine.watched(&id.to_string()).unwrap();
     let span = Span {
         from: Time::EPOCH,
-        to: scene.now(),
+        to: fixture.now(),
     };
-    scene.engine.uptime(&[watched], span).await.unwrap()[0]
+    fixture.engine.uptime(&[watched], span).await.unwrap()[0]
 }
 
 /// Lets time pass, with an uptime mark every second.
-async fn observe(scene: &Fixture, seconds: u64) {
+async fn observe(fixture: &Fixture, seconds: u64) {
     for _ in 0..seconds {
-        uptime::mark(&scene.engine.context).await.unwrap();
-        scene.pass(secs(1)).await;
+        uptime::mark(&fixture.engine.context).await.unwrap();
+        fixture.pass(secs(1)).await;
     }
 }
 
-async fn stored_records(scene: &Fixture) -> usize {
-    scene.stores.state.load().await.unwrap().maintenance.len()
+async fn stored_records(fixture: &Fixture) -> usize {
+    fixture.stores.state.load().await.unwrap().maintenance.len()
 }
 
 #[tokio::test]
 async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
-    let scene = Fixture::start().await;
-    let job = scene.create("job", every(86_400)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.settle().await;
-    observe(&scene, 10).await;
-    add(&scene, window("upgrade", 5)).await;
-    let end = scene.now() + secs(5);
-    observe(&scene, 1).await;
-    scene.ping(job, Signal::Fail).await;
-    scene.settle().await;
-    observe(&scene, 3).await;
-    let standing = || scene.engine.standing(&[job])[0].unwrap();
-    let daily = || scene.engine.daily(&[job], 90).remove(0).unwrap();
+    let fixture = Fixture::start().await;
+    let job = fixture.create("job", every(86_400)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.settle().await;
+    observe(&fixture, 10).await;
+    add(&fixture, window("upgrade", 5)).await;
+    let end = fixture.now() + secs(5);
+    observe(&fixture, 1).await;
+    fixture.ping(job, Signal::Fail).await;
+    fixture.settle().await;
+    observe(&fixture, 3).await;
+    let standing = || fixture.engine.standing(&[job])[0].unwrap();
+    let daily = || fixture.engine.daily(&[job], 90).remove(0).unwrap();
     assert_eq!(standing().status, PublicStatus::Maintenance);
     assert_eq!((daily().periods.len(), daily().whole.outages), (0, 0));
 
-    observe(&scene, 8).await;
+    observe(&fixture, 8).await;
     let expected = Standing {
         status: PublicStatus::Down,
         since: end,
     };
     assert_eq!(standing(), expected);
     assert_eq!(daily().outages[0].from, end);
-    let uptime = uptime_of(&scene, job).await;
+    let uptime = uptime_of(&fixture, job).await;
     assert_eq!(
         (uptime.observed, uptime.maintenance, uptime.down),
         (secs(17), secs(5), secs(7))
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn renaming_relabeling_eviction_and_a_crash_do_not_change_the_past() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let (named, labeled) = (
-        scene.create("named", every(86_400)).await,
-        scene.create("labeled", every(86_400)).await,
+        fixture.create("named", every(86_400)).await,
+        fixture.create("labeled", every(86_400)).await,
     );
     let mut by_name = window("by-name", 100);
     by_name.monitors = vec!["named".to_owned()];
-    add(&scene, by_name).await;
+    add(&fixture, by_name).await;
     let mut by_label = window("by-label", 100);
     by_label.labels = team("db");
-    add(&scene, by_label).await;
+    add(&fixture, by_label).await;
 
-    scene.clock.advance(secs(10));
-    edit(&scene, named, "renamed", "web").await;
-    edit(&scene, labeled, "labeled", "db").await;
-    scene.clock.advance(secs(20));
-    edit(&scene, labeled, "named", "web").await;
-    scene.clock.advance(secs(10));
-    let ended = scene.engine.remove_silence(by(), "by-name".to_owned());
+    fixture.clock.advance(secs(10));
+    edit(&fixture, named, "renamed", "web").await;
+    edit(&fixture, labeled, "labeled", "db").await;
+    fixture.clock.advance(secs(20));
+    edit(&fixture, labeled, "named", "web").await;
+    fixture.clock.advance(secs(10));
+    let ended = fixture.engine.remove_silence(by(), "by-name".to_owned());
     ended.await.unwrap();
-    scene.clock.advance(secs(100));
+    fixture.clock.advance(secs(100));
     for _ in 0..SILENCES_MAX {
         let mut silence = window("", 1);
         silence.maintenance = None;
-        add(&scene, silence).await;
+        add(&fixture, silence).await;
     }
-    let silences = scene.engine.routing().silences.clone();
+    let silences = fixture.engine.routing().silences.clone();
     assert!(silences.iter().all(|it| it.maintenance.is_none()));
 
-    let figures = async |scene: &Fixture| {
+    let figures = async |fixture: &Fixture| {
         [
-            uptime_of(scene, named).await.maintenance,
-            uptime_of(scene, labeled).await.maintenance,
+            uptime_of(fixture, named).await.maintenance,
+            uptime_of(fixture, labeled).await.maintenance,
         ]
     };
-    assert_eq!(figures(&scene).await, [secs(40), secs(20)]);
-    let scene = scene.crash_and_restart(DAY * 100).await;
-    assert_eq!(figures(&scene).await, [secs(40), secs(20)]);
-    scene.stop().await;
+    assert_eq!(figures(&fixture).await, [secs(40), secs(20)]);
+    let fixture = fixture.crash_and_restart(DAY * 100).await;
+    assert_eq!(figures(&fixture).await, [secs(40), secs(20)]);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_window_from_before_the_upgrade_applies_from_the_first_start() {
-    let scene = Fixture::start().await;
-    let job = scene.create("job", every(86_400)).await;
-    let (id, now) = (SilenceId::from_bytes([1; 16]), scene.now());
-    let silence = window("old", 3600).check(&*scene.engine.directory().read(), id, "ann", now);
+    let fixture = Fixture::start().await;
+    let job = fixture.create("job", every(86_400)).await;
+    let (id, now) = (SilenceId::from_bytes([1; 16]), fixture.now());
+    let silence = window("old", 3600).check(&*fixture.engine.directory().read(), id, "ann", now);
     let put = Change::PutSilence(Box::new(silence.unwrap()));
-    scene.stores.state.commit(vec![put]).await.unwrap();
+    fixture.stores.state.commit(vec![put]).await.unwrap();
 
-    let scene = scene.restart(secs(600)).await;
+    let fixture = fixture.restart(secs(600)).await;
     // The fleet owner handles commands only after it has logged the stored windows.
-    scene.create("other", every(86_400)).await;
-    scene.clock.advance(secs(60));
-    assert_eq!(uptime_of(&scene, job).await.maintenance, secs(60));
-    scene.stop().await;
+    fixture.create("other", every(86_400)).await;
+    fixture.clock.advance(secs(60));
+    assert_eq!(uptime_of(&fixture, job).await.maintenance, secs(60));
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn records_are_deleted_when_they_expire_and_with_their_project() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let project = Project {
         id: ProjectId::from_bytes([1; 16]),
         name: ProjectName::parse("acme").unwrap(),
         ..Project::default_project()
     };
-    scene.engine.create_project(by(), project).await.unwrap();
-    let job = scene.create("job", every(86_400)).await;
-    let acme = scene.engine.in_project("acme").unwrap();
+    fixture.engine.create_project(by(), project).await.unwrap();
+    let job = fixture.create("job", every(86_400)).await;
+    let acme = fixture.engine.in_project("acme").unwrap();
     acme.create_silence(by(), window("w", 3600)).await.unwrap();
-    add(&scene, window("w", 60)).await;
-    scene.clock.advance(secs(120));
-    assert_eq!(uptime_of(&scene, job).await.maintenance, secs(60));
+    add(&fixture, window("w", 60)).await;
+    fixture.clock.advance(secs(120));
+    assert_eq!(uptime_of(&fixture, job).await.maintenance, secs(60));
 
-    let context = &scene.engine.context;
-    let before_the_end = scene.now() - Duration::from_secs(61);
+    let context = &fixture.engine.context;
+    let before_the_end = fixture.now() - Duration::from_secs(61);
     maintenance::sweep(context, before_the_end).await.unwrap();
-    assert_eq!(stored_records(&scene).await, 2);
-    maintenance::sweep(context, scene.now()).await.unwrap();
-    assert_eq!(stored_records(&scene).await, 1);
+    assert_eq!(stored_records(&fixture).await, 2);
+    maintenance::sweep(context, fixture.now()).await.unwrap();
+    assert_eq!(stored_records(&fixture).await, 1);
     acme.remove_project(by(), true).await.unwrap();
-    assert_eq!(stored_records(&scene).await, 0);
-    scene.stop().await;
+    assert_eq!(stored_records(&fixture).await, 0);
+    fixture.stop().await;
 }

@@ -9,21 +9,21 @@ use crate::engine::testkit::every;
 
 /// Stores a channel that the running engine does not see, as if it crashed right after the commit.
 /// With `is_upgrade`, the incident is stored as older versions did.
-async fn store_channel(scene: &Fixture, is_upgrade: bool) {
+async fn store_channel(fixture: &Fixture, is_upgrade: bool) {
     let other = Fixture::start().await;
     let channel = other.channel("ops").await;
     other.stop().await;
-    let mut incident = Incident::clone(&scene.only_incident());
+    let mut incident = Incident::clone(&fixture.only_incident());
     incident.scheduled.is_missing = is_upgrade;
     let changes = vec![
         Change::PutChannel(Box::new(channel)),
         Change::PutIncident(Box::new(incident)),
     ];
-    scene.stores.state.commit(changes).await.unwrap();
+    fixture.stores.state.commit(changes).await.unwrap();
 }
 
-fn openings(scene: &Fixture) -> usize {
-    let events = scene.notifications();
+fn openings(fixture: &Fixture) -> usize {
+    let events = fixture.notifications();
     events.iter().filter(|it| *it == "incident.opened").count()
 }
 
@@ -44,16 +44,16 @@ async fn a_restart_completes_an_interrupted_change_but_an_upgrade_sends_nothing(
 
 #[tokio::test]
 async fn an_upgrade_sends_nothing_for_a_heartbeat_and_later_changes_apply() {
-    let scene = Fixture::start().await;
-    let id = scene.create("export", every(3600)).await;
-    scene.ping(id, Signal::Fail).await;
-    scene.settle().await;
-    store_channel(&scene, true).await;
-    let scene = scene.restart(secs(1)).await;
-    assert_eq!(openings(&scene), 0);
-    scene.channel("pager").await;
-    scene.settle().await;
-    assert_eq!(openings(&scene), 1);
+    let fixture = Fixture::start().await;
+    let id = fixture.create("export", every(3600)).await;
+    fixture.ping(id, Signal::Fail).await;
+    fixture.settle().await;
+    store_channel(&fixture, true).await;
+    let fixture = fixture.restart(secs(1)).await;
+    assert_eq!(openings(&fixture), 0);
+    fixture.channel("pager").await;
+    fixture.settle().await;
+    assert_eq!(openings(&fixture), 1);
 }
 
 #[tokio::test]

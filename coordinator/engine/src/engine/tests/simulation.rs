@@ -85,8 +85,8 @@ impl Checker {
 
     /// Returns the number of incidents.
     async fn assert_reproduced(&self, case: &str) -> usize {
-        let scene = &self.world.scene;
-        let mut stored = scene.engine.incidents(false);
+        let fixture = &self.world.scene;
+        let mut stored = fixture.engine.incidents(false);
         stored.retain(|one| one.scope != Scope::System);
         let stored = stored.iter().rev();
         let stored = stored.map(|one| (one.scope, one.started_at, one.ended_at));
@@ -95,7 +95,7 @@ impl Checker {
         let replayed = replayed.map(|one| (one.scope, one.started_at, one.ended_at));
         assert_eq!(Vec::from_iter(replayed), Vec::from_iter(stored), "{case}");
         assert_eq!(report.current, report.proposed, "{case}");
-        let mut sent = scene.notifications();
+        let mut sent = fixture.notifications();
         sent.retain(|event| event.starts_with("incident."));
         assert_eq!(report.current.notifications as usize, sent.len(), "{case}");
         report.current.incidents.len()
@@ -122,9 +122,9 @@ async fn an_unchanged_policy_reproduces_the_incidents_of_random_outages() {
                 checker.run(secs(5 + random.below(400)), failing).await;
             }
         }
-        let scene = &checker.world.scene;
-        let history = &scene.stores.history;
-        history.seal(history.last(), scene.now()).await.unwrap();
+        let fixture = &checker.world.scene;
+        let history = &fixture.stores.history;
+        history.seal(history.last(), fixture.now()).await.unwrap();
         incidents += checker.assert_reproduced(&format!("seed {seed}")).await;
     }
     assert!(incidents > 50, "only {incidents} incidents");
@@ -136,9 +136,9 @@ async fn an_unchanged_policy_reproduces_incidents_across_a_pause_and_a_long_outa
     checker.run(secs(120), 0).await;
     checker.run(secs(120), 7).await;
     for paused in [true, false] {
-        let scene = &checker.world.scene;
-        scene.clock.advance(secs(1));
-        scene
+        let fixture = &checker.world.scene;
+        fixture.clock.advance(secs(1));
+        fixture
             .engine
             .pause_monitor(by(), "api", paused)
             .await
@@ -161,9 +161,9 @@ async fn an_unchanged_policy_reproduces_incidents_across_a_pause_and_a_long_outa
 
 #[tokio::test(start_paused = true)]
 async fn a_project_runs_one_simulation_at_a_time() {
-    let scene = Fixture::start().await;
-    let running = scene.engine.admit_simulation().await.unwrap();
-    assert!(scene.engine.admit_simulation().await.is_err());
+    let fixture = Fixture::start().await;
+    let running = fixture.engine.admit_simulation().await.unwrap();
+    assert!(fixture.engine.admit_simulation().await.is_err());
     drop(running);
-    assert!(scene.engine.admit_simulation().await.is_ok());
+    assert!(fixture.engine.admit_simulation().await.is_ok());
 }

@@ -17,9 +17,9 @@ fn email(name: &str) -> Email {
 }
 
 async fn start() -> (Fixture, StatusPageId) {
-    let scene = Fixture::start().await;
-    let page = add_page(&scene.engine).await;
-    (scene, page)
+    let fixture = Fixture::start().await;
+    let page = add_page(&fixture.engine).await;
+    (fixture, page)
 }
 
 /// Adds a page with the confirmed subscriber 1 and the pending subscriber 2.
@@ -46,62 +46,70 @@ async fn add_page(engine: &Handle) -> StatusPageId {
     page
 }
 
-fn numbers(scene: &Fixture, page: StatusPageId) -> Vec<u64> {
-    let directory = scene.engine.directory().read();
+fn numbers(fixture: &Fixture, page: StatusPageId) -> Vec<u64> {
+    let directory = fixture.engine.directory().read();
     let subscribers = directory.subscribers(page).sorted();
     subscribers.map(|it| it.number).collect()
 }
 
 #[tokio::test]
 async fn the_hourly_limit_and_the_numbering_survive_unsubscribing_and_a_restart() {
-    let (scene, page) = start().await;
-    scene.engine.drop_subscriber(page, 2).await.unwrap();
-    let scene = scene.restart(Duration::from_mins(59)).await;
-    scene.engine.subscribe(page, email("second")).await.unwrap();
-    assert_eq!(numbers(&scene, page), [1]);
+    let (fixture, page) = start().await;
+    fixture.engine.drop_subscriber(page, 2).await.unwrap();
+    let fixture = fixture.restart(Duration::from_mins(59)).await;
+    fixture
+        .engine
+        .subscribe(page, email("second"))
+        .await
+        .unwrap();
+    assert_eq!(numbers(&fixture, page), [1]);
 
-    scene.clock.advance(Duration::from_mins(1));
-    scene.engine.subscribe(page, email("second")).await.unwrap();
-    assert_eq!(numbers(&scene, page), [1, 3]);
+    fixture.clock.advance(Duration::from_mins(1));
+    fixture
+        .engine
+        .subscribe(page, email("second"))
+        .await
+        .unwrap();
+    assert_eq!(numbers(&fixture, page), [1, 3]);
 }
 
 #[tokio::test]
 async fn an_expired_pending_address_is_deleted_from_the_store() {
-    let (scene, page) = start().await;
-    let scene = scene.restart(PENDING_LIFETIME).await;
-    let is_pruned = || numbers(&scene, page) == [1];
-    scene.until("the address is deleted", is_pruned).await;
-    let stored = scene.stores.state.load().await.unwrap();
+    let (fixture, page) = start().await;
+    let fixture = fixture.restart(PENDING_LIFETIME).await;
+    let is_pruned = || numbers(&fixture, page) == [1];
+    fixture.until("the address is deleted", is_pruned).await;
+    let stored = fixture.stores.state.load().await.unwrap();
     assert_eq!(stored.subscribers[&page].sorted().count(), 1);
 }
 
 #[tokio::test]
 async fn removing_a_page_deletes_all_subscriber_records() {
-    let (scene, page) = start().await;
-    let removed = scene.engine.remove_status_page(by(), "acme", None).await;
+    let (fixture, page) = start().await;
+    let removed = fixture.engine.remove_status_page(by(), "acme", None).await;
     removed.unwrap();
-    assert!(scene.engine.subscribe(page, email("late")).await.is_err());
-    assert!(numbers(&scene, page).is_empty());
-    let stored = scene.stores.state.load().await.unwrap();
+    assert!(fixture.engine.subscribe(page, email("late")).await.is_err());
+    assert!(numbers(&fixture, page).is_empty());
+    let stored = fixture.stores.state.load().await.unwrap();
     assert!(stored.subscribers.is_empty());
 }
 
 #[tokio::test]
 async fn removing_a_project_deletes_all_subscriber_records() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let project = Project {
         id: ProjectId::from_bytes([1; 16]),
         name: ProjectName::parse("team").unwrap(),
         ..Project::default_project()
     };
-    scene.engine.create_project(by(), project).await.unwrap();
-    let team = scene.engine.in_project("team").unwrap();
+    fixture.engine.create_project(by(), project).await.unwrap();
+    let team = fixture.engine.in_project("team").unwrap();
     add_page(&team).await;
     assert_eq!(
-        scene.stores.state.load().await.unwrap().subscribers.len(),
+        fixture.stores.state.load().await.unwrap().subscribers.len(),
         1
     );
     team.remove_project(by(), true).await.unwrap();
-    let stored = scene.stores.state.load().await.unwrap();
+    let stored = fixture.stores.state.load().await.unwrap();
     assert!(stored.subscribers.is_empty());
 }

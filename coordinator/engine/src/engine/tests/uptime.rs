@@ -12,11 +12,11 @@ use crate::engine::uptime::mark;
 const STEP: Duration = secs(30);
 
 impl World {
-    /// Every 30 s the agents see this, and then it is marked.
-    async fn observe(&self, span: Duration, sees: &[Outcome]) {
+    /// Advances the clock by `span`. Every 30 s, the agents report and an uptime mark is stored.
+    async fn observe(&self, span: Duration, outcomes: &[Outcome]) {
         let until = self.scene.now() + span;
         while self.scene.now() < until {
-            for (agent, outcome) in sees.iter().enumerate() {
+            for (agent, outcome) in outcomes.iter().enumerate() {
                 self.hear(agent, outcome).await;
             }
             self.mark().await;
@@ -29,7 +29,7 @@ impl World {
         mark(&engine.context).await.unwrap();
     }
 
-    /// Since it was made.
+    /// The uptime since the monitor was created.
     async fn uptime(&self) -> Uptime {
         let span = Span {
             from: Time::EPOCH,
@@ -40,15 +40,15 @@ impl World {
         uptimes.unwrap()[0]
     }
 
-    /// The coordinator is away for so long.
+    /// Restarts the coordinator after a downtime of `span`.
     async fn away(self, span: Duration) -> Self {
-        let scene = self.scene.restart(span).await;
+        let fixture = self.scene.restart(span).await;
         let mut agents = Vec::new();
         for region in REGIONS {
-            agents.push(connect(&scene, region, 1).await);
+            agents.push(connect(&fixture, region, 1).await);
         }
         Self {
-            scene,
+            scene: fixture,
             agents,
             ..self
         }
@@ -62,13 +62,13 @@ fn minute(time: Time) -> Time {
 #[tokio::test]
 async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
     let world = World::start(MonitorDraft::default()).await;
-    let made = world.scene.now();
+    let created_at = world.scene.now();
     world.observe(secs(600), &[UP, UP, UP]).await;
     world.observe(secs(300), &[down(), down(), down()]).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
     let lasted = world.scene.only_incident().duration().unwrap();
     let uptime = world.uptime().await;
-    assert_eq!(uptime.span.from, made);
+    assert_eq!(uptime.span.from, created_at);
     assert_eq!((uptime.observed, uptime.down), (secs(960), lasted));
     assert_eq!(uptime.coverage().unwrap().to_string(), "100%");
 
@@ -163,7 +163,7 @@ async fn paused_time_is_not_observed_time() {
     let pause = async |paused| {
         let paused = world.scene.engine.pause_monitor(by(), "api", paused);
         paused.await.unwrap();
-        // The owner has told how it stands.
+        // The owner has published the new status once it responds.
         world.status().await
     };
     pause(true).await;
@@ -175,12 +175,12 @@ async fn paused_time_is_not_observed_time() {
     let uptime = world.uptime().await;
     assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
     assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
-    let lately = world.scene.engine.uptime_lately(&[world.monitor]);
-    assert_eq!(lately[&world.monitor], [uptime; 4]);
+    let recent = world.scene.engine.uptime_lately(&[world.monitor]);
+    assert_eq!(recent[&world.monitor], [uptime; 4]);
     world.scene.stop().await;
 }
 
-/// Who looks in between, as a status page does, would keep the one without the other.
+/// Otherwise a concurrent reader, such as a status page, could cache the status without the outage.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
     let world = World::start(MonitorDraft::default()).await;
@@ -211,34 +211,34 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
 
 #[tokio::test]
 async fn a_restore_keeps_the_uptime_up_to_the_moment_of_the_backup() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = DataDir::open(&folder.path().join("original")).unwrap();
-    let scene = Fixture::start_on(&data).await;
-    let job = scene.create("job", every(86_400)).await;
-    scene.settle().await;
-    scene
+    let directory = tempfile::tempdir().unwrap();
+    let data = DataDir::open(&directory.path().join("original")).unwrap();
+    let fixture = Fixture::start_on(&data).await;
+    let job = fixture.create("job", every(86_400)).await;
+    fixture.settle().await;
+    fixture
         .clock
-        .advance(next_mark(scene.now()).since(scene.now()));
-    let from = scene.now();
+        .advance(next_mark(fixture.now()).since(fixture.now()));
+    let from = fixture.now();
     // At the only mark, the heartbeat has no ping yet and cannot be evaluated.
-    mark(&scene.engine.context).await.unwrap();
+    mark(&fixture.engine.context).await.unwrap();
     for signal in [Signal::Success, Signal::Fail, Signal::Success] {
-        scene.ping(job, signal).await;
-        scene.settle().await;
-        scene.clock.advance(secs(10));
+        fixture.ping(job, signal).await;
+        fixture.settle().await;
+        fixture.clock.advance(secs(10));
     }
     let span = Span {
         from,
-        to: scene.now(),
+        to: fixture.now(),
     };
-    let figures = async |scene: &Fixture| {
-        let job = scene.engine.watched("job").unwrap();
-        let uptime = scene.engine.uptime(&[job], span).await.unwrap()[0];
+    let figures = async |fixture: &Fixture| {
+        let job = fixture.engine.watched("job").unwrap();
+        let uptime = fixture.engine.uptime(&[job], span).await.unwrap()[0];
         (uptime.observed, uptime.down)
     };
-    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
-    let scene = scene.restored(folder.path(), secs(600)).await;
-    mark(&scene.engine.context).await.unwrap();
-    assert_eq!(figures(&scene).await, (secs(30), secs(10)));
-    scene.stop().await;
+    assert_eq!(figures(&fixture).await, (secs(30), secs(10)));
+    let fixture = fixture.restored(directory.path(), secs(600)).await;
+    mark(&fixture.engine.context).await.unwrap();
+    assert_eq!(figures(&fixture).await, (secs(30), secs(10)));
+    fixture.stop().await;
 }

@@ -40,9 +40,9 @@ async fn an_error_response_determines_whether_and_when_to_retry() {
         ..Planned::status(503)
     };
     receiver.plan([busy, Planned::status(410)]);
-    let refused = failure(send(&receiver.url()).await);
-    assert_eq!(refused.kind, FailureKind::Transient);
-    assert_eq!(refused.retry_after, Some(Duration::from_secs(17)));
+    let error = failure(send(&receiver.url()).await);
+    assert_eq!(error.kind, FailureKind::Transient);
+    assert_eq!(error.retry_after, Some(Duration::from_secs(17)));
     let gone = failure(send(&receiver.url()).await);
     assert_eq!(gone.kind, FailureKind::Gone);
 }
@@ -54,11 +54,11 @@ async fn a_redirect_is_not_followed() {
         headers: vec![("location", other.url())],
         ..Planned::status(307)
     }]);
-    let refused = failure(send(&receiver.url()).await);
+    let error = failure(send(&receiver.url()).await);
     assert!(
-        refused.text.contains("redirects are not followed"),
+        error.text.contains("redirects are not followed"),
         "{}",
-        refused.text
+        error.text
     );
     assert!(other.received().is_empty());
 }
@@ -81,37 +81,37 @@ async fn denied_addresses_are_blocked_by_ip_and_by_hostname() {
     let strict = poster(AddressPolicy::new(Vec::new()));
     for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]", "2130706433"] {
         let url = format!("http://{host}:{port}/");
-        let refused = failure(send_by(&strict, &url).await);
+        let error = failure(send_by(&strict, &url).await);
         assert!(
-            refused.text.starts_with("address not allowed: "),
+            error.text.starts_with("address not allowed: "),
             "{host}: {}",
-            refused.text
+            error.text
         );
-        assert_eq!(refused.kind, FailureKind::Doubtful);
+        assert_eq!(error.kind, FailureKind::Doubtful);
     }
     assert!(receiver.received().is_empty());
 }
 
 #[tokio::test]
 async fn an_unreachable_server_is_a_transient_failure() {
-    // Bound, so that nobody else gets the port; nobody listens.
-    let taken = tokio::net::TcpSocket::new_v4().unwrap();
-    taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = taken.local_addr().unwrap();
-    let refused = failure(send(&format!("http://{address}/secret-path")).await);
-    assert_eq!(refused.kind, FailureKind::Transient);
+    // Bind without listening, so that no other process gets the port.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = socket.local_addr().unwrap();
+    let error = failure(send(&format!("http://{address}/secret-path")).await);
+    assert_eq!(error.kind, FailureKind::Transient);
     assert!(
-        refused
+        error
             .text
             .starts_with("cannot connect: connection refused; "),
         "{}",
-        refused.text
+        error.text
     );
-    assert!(!refused.text.contains("secret-path"), "{}", refused.text);
+    assert!(!error.text.contains("secret-path"), "{}", error.text);
 }
 
-/// What comes of a message to a receiver that reads it, answers with these bytes and hangs up.
-async fn answered(answer: &[u8]) -> Attempted {
+/// Posts to a server that reads the request, responds with these bytes and disconnects.
+async fn answered(response: &[u8]) -> Attempted {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
@@ -121,7 +121,7 @@ async fn answered(answer: &[u8]) -> Attempted {
         while !request.ends_with(b"{}") {
             assert_ne!(stream.read_buf(&mut request).await.unwrap(), 0);
         }
-        stream.write_all(answer).await.unwrap();
+        stream.write_all(response).await.unwrap();
     };
     tokio::join!(send(&url), receiver).0
 }
@@ -130,15 +130,13 @@ async fn answered(answer: &[u8]) -> Attempted {
 async fn a_truncated_response_is_classified_by_its_status() {
     let cut_off = answered(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nhalf an").await;
     assert_eq!(cut_off, Attempted::delivered("200 OK"));
-    for answer in [&b""[..], b"HTTP/1.1 20"] {
-        let refused = failure(answered(answer).await);
-        assert_eq!(refused.kind, FailureKind::Transient);
+    for response in [&b""[..], b"HTTP/1.1 20"] {
+        let error = failure(answered(response).await);
+        assert_eq!(error.kind, FailureKind::Transient);
         assert!(
-            refused
-                .text
-                .starts_with("request failed: the server closed "),
+            error.text.starts_with("request failed: the server closed "),
             "{}",
-            refused.text
+            error.text
         );
     }
 }

@@ -15,7 +15,7 @@ use crate::demo::inbox::Inbox;
 use crate::notify::mailbox::{Sender, channel};
 use crate::notify::testkit::{self, Planned, Receiver, channel_id, key, row, wait_for};
 
-/// Channels in memory, and what was reported of them.
+/// In-memory channels that record the worker's reports.
 #[derive(Default)]
 struct Known {
     channels: Mutex<BTreeMap<ChannelId, Channel>>,
@@ -33,15 +33,18 @@ impl Channels for Known {
         1_000 + self.next.fetch_add(1, Ordering::Relaxed)
     }
 
-    async fn disable(&self, id: ChannelId, why: String) {
+    async fn disable(&self, id: ChannelId, reason: String) {
         if let Some(channel) = self.channels.lock().unwrap().get_mut(&id) {
-            channel.disabled = Some(why);
+            channel.disabled = Some(reason);
         }
         self.reports.lock().unwrap().push("disable".to_owned());
     }
 
-    async fn failing(&self, _: ChannelId, how: Option<String>) {
-        self.reports.lock().unwrap().push(how.unwrap_or_default());
+    async fn failing(&self, _: ChannelId, failure: Option<String>) {
+        self.reports
+            .lock()
+            .unwrap()
+            .push(failure.unwrap_or_default());
     }
 
     async fn step_due(&self, row: Row) {
@@ -50,7 +53,7 @@ impl Channels for Known {
     }
 }
 
-/// A worker over a memory store.
+/// A worker with an in-memory store.
 struct Bench {
     stores: Stores,
     known: Arc<Known>,
@@ -64,8 +67,8 @@ impl Bench {
     async fn start(channels: Vec<Channel>, rows: Vec<Row>) -> Self {
         vigilmon_runtime::tls::install_provider();
         let stores = store::memory::stores(Epoch::from_bytes([1; 16]));
-        let known = Arc::new(Known::default());
-        known
+        let fake_channels = Arc::new(Known::default());
+        fake_channels
             .channels
             .lock()
             .unwrap()
@@ -73,7 +76,7 @@ impl Bench {
         put(&stores, &rows).await;
         let mut bench = Self {
             stores,
-            known,
+            known: fake_channels,
             inbox: Inbox::default(),
             sender: channel().0,
             stop: CancellationToken::new(),
@@ -83,7 +86,7 @@ impl Bench {
         bench
     }
 
-    /// Starts a worker on what is stored.
+    /// Starts a worker on the stored outbox.
     fn run(&mut self) {
         self.run_under(None);
     }
@@ -91,10 +94,10 @@ impl Bench {
     fn run_under(&mut self, lease: Option<Arc<Lease>>) {
         let senders =
             Senders::new(key(), AddressPolicy::local(), None, self.inbox.clone()).unwrap();
-        let known: Arc<Known> = Arc::clone(&self.known);
+        let fake_channels: Arc<Known> = Arc::clone(&self.known);
         let worker = Worker::new(Options {
             outbox: Arc::clone(&self.stores.state),
-            channels: known,
+            channels: fake_channels,
             senders,
             clock: SystemClock::shared(),
             metrics: Arc::new(Metrics::new()),
@@ -118,7 +121,7 @@ impl Bench {
         }
     }
 
-    /// What the delivery log says of a channel once its outbox is empty, oldest first.
+    /// Waits for the outbox to drain and returns the channel's delivery log, oldest first.
     async fn log(&self, channel: u8) -> Vec<DeliveryRecord> {
         loop {
             let rows = self.stores.state.load().await.unwrap().rows;
@@ -408,8 +411,8 @@ async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
     let body = std::mem::take(&mut step.body);
     let inbox = testkit::channel(1, ChannelKind::Inbox);
     let mut bench = Bench::start(vec![inbox], vec![step.clone()]).await;
-    let asked = || (bench.reports() == ["step 1"]).then_some(());
-    wait_for("the question", asked).await;
+    let step_reported = || (bench.reports() == ["step 1"]).then_some(());
+    wait_for("the question", step_reported).await;
     assert!(bench.inbox.messages().is_empty());
 
     step.body = body;

@@ -4,10 +4,10 @@ use super::*;
 
 #[tokio::test]
 async fn results_of_assigned_monitors_are_readable_once_they_are_acked() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let monitor = house.monitor(&["us-east"]).await;
-    let (mut agent, welcome) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let monitor = fixture.monitor(&["us-east"]).await;
+    let (mut agent, welcome) = fixture.agent(&token, "us-east", boot(1)).await;
     assert_eq!(welcome.sync, Sync::Snapshot);
     let assigned = agent.assignment().await;
     assert_eq!(assigned.len(), 1);
@@ -20,33 +20,33 @@ async fn results_of_assigned_monitors_are_readable_once_they_are_acked() {
     let ack = agent.until(ack).await;
     assert_eq!((ack.seq, ack.refused.len(), ack.refused[0].seq), (2, 1, 2));
     assert_eq!(
-        (house.stored(monitor).await, house.stored(foreign).await),
+        (fixture.stored(monitor).await, fixture.stored(foreign).await),
         (1, 0)
     );
 }
 
 #[tokio::test]
 async fn the_first_failing_result_makes_the_other_regions_check_now() {
-    let house = House::build().await;
-    let (_, east) = house.token("us-east").await;
-    let (_, west) = house.token("eu-west").await;
-    let monitor = house.monitor(&["us-east", "eu-west"]).await;
-    let (mut accuser, _) = house.agent(&east, "us-east", boot(1)).await;
-    let (mut other, _) = house.agent(&west, "eu-west", boot(1)).await;
-    let assigned = accuser.assignment().await;
+    let fixture = House::build().await;
+    let (_, east) = fixture.token("us-east").await;
+    let (_, west) = fixture.token("eu-west").await;
+    let monitor = fixture.monitor(&["us-east", "eu-west"]).await;
+    let (mut failing_agent, _) = fixture.agent(&east, "us-east", boot(1)).await;
+    let (mut other, _) = fixture.agent(&west, "eu-west", boot(1)).await;
+    let assigned = failing_agent.assignment().await;
     let Assigned::Known(assignment) = &assigned[0] else {
         panic!("it is known")
     };
-    let mut failed = accuser.result(monitor, down());
+    let mut failed = failing_agent.result(monitor, down());
     failed.meaning = assignment.meaning;
-    accuser.results(1, vec![failed]).await;
-    let asked = other
+    failing_agent.results(1, vec![failed]).await;
+    let target = other
         .until(|message| match message {
-            CoordinatorMessage::CheckNow(ask) => Some(ask.what),
+            CoordinatorMessage::CheckNow(request) => Some(request.what),
             _ => None,
         })
         .await;
-    assert!(matches!(asked, Target::Monitor { monitor: of, .. } if of == monitor));
+    assert!(matches!(target, Target::Monitor { monitor: of, .. } if of == monitor));
 }
 
 async fn backfill(agent: &mut Agent, welcome: &Welcome, results: Vec<CheckResult>) -> v1::Ack {
@@ -68,20 +68,20 @@ async fn backfill(agent: &mut Agent, welcome: &Welcome, results: Vec<CheckResult
 
 #[tokio::test]
 async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() {
-    let house = House::build().await;
+    let fixture = House::build().await;
     let mut tokens = Vec::new();
     for region in ["us-east", "us-east", "us-east", "eu-west"] {
-        tokens.push((region, house.token(region).await.1));
+        tokens.push((region, fixture.token(region).await.1));
     }
-    let monitor = house.monitor(&["us-east"]).await;
+    let monitor = fixture.monitor(&["us-east"]).await;
     let (mut agents, mut assigned) = (Vec::new(), 0);
     for (region, token) in &tokens {
-        let (mut agent, welcome) = house.agent(token, region, boot(1)).await;
+        let (mut agent, welcome) = fixture.agent(token, region, boot(1)).await;
         agent.assignment().await;
         agents.push((*region, agent, welcome));
     }
     for (region, agent, welcome) in &mut agents {
-        assigned += house
+        assigned += fixture
             .engine
             .snapshot(welcome.agent)
             .await
@@ -94,15 +94,15 @@ async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() 
         let expected = if *region == "us-east" { 1 } else { 2 };
         assert_eq!(ack.refused.len(), expected, "{region}");
     }
-    assert_eq!((assigned, house.stored(monitor).await), (2, 3));
+    assert_eq!((assigned, fixture.stored(monitor).await), (2, 3));
 }
 
 #[tokio::test]
 async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let monitor = house.monitor(&["us-east"]).await;
-    let (mut agent, welcome) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let monitor = fixture.monitor(&["us-east"]).await;
+    let (mut agent, welcome) = fixture.agent(&token, "us-east", boot(1)).await;
     let assigned = agent.assignment().await;
     let Assigned::Known(assignment) = &assigned[0] else {
         panic!("it is known")
@@ -110,20 +110,20 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
     let mut failed = agent.result(monitor, down());
     failed.meaning = assignment.meaning;
     assert_eq!(backfill(&mut agent, &welcome, vec![failed]).await.seq, 1);
-    assert_eq!(house.stored(monitor).await, 1);
-    let view = house.engine.view(monitor).await.unwrap();
+    assert_eq!(fixture.stored(monitor).await, 1);
+    let view = fixture.engine.view(monitor).await.unwrap();
     assert!(view.failing_since.is_none() && view.regions[0].outcome.is_none());
-    // A start that finds it above the mark of what was applied does not take it for live either.
-    let next = House::build_on(house.engine.stores().clone()).await;
+    // After a restart, the result is beyond the applied position but is still not treated as live.
+    let next = House::build_on(fixture.engine.stores().clone()).await;
     let view = next.engine.view(monitor).await.unwrap();
     assert!(view.failing_since.is_none() && view.regions[0].outcome.is_none());
 }
 
 #[tokio::test]
 async fn a_backfill_without_its_live_session_is_rejected() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     let open = v1::BackfillMessage {
         message: Some(v1::backfill_message::Message::Open(v1::BackfillOpen {
             session: vec![3; 16].into(),
@@ -131,8 +131,8 @@ async fn a_backfill_without_its_live_session_is_rejected() {
     };
     let request = bearing(&agent.token, tokio_stream::iter([open]));
     let mut acks = agent.client.backfill(request).await.unwrap().into_inner();
-    let refused = tokio::time::timeout(PATIENCE, acks.message())
+    let rejected = tokio::time::timeout(PATIENCE, acks.message())
         .await
         .unwrap();
-    assert_eq!(refused.unwrap_err().code(), Code::FailedPrecondition);
+    assert_eq!(rejected.unwrap_err().code(), Code::FailedPrecondition);
 }

@@ -4,18 +4,18 @@ use super::*;
 
 #[tokio::test]
 async fn an_invalid_token_is_rejected() {
-    let house = House::build().await;
+    let fixture = House::build().await;
     for token in ["vta_guessed", "vtk_of_the_api", ""] {
-        let status = house.dial(token).await.err().unwrap();
+        let status = fixture.dial(token).await.err().unwrap();
         assert_eq!(status.code(), Code::Unauthenticated, "{token}");
     }
 }
 
 #[tokio::test]
 async fn a_token_of_another_region_is_rejected_with_a_remedy() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let mut agent = house.dial(&token).await.unwrap();
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let mut agent = fixture.dial(&token).await.unwrap();
     agent.hello("eu-west", boot(1)).await;
     let status = agent.refusal().await;
     assert_eq!(status.code(), Code::PermissionDenied);
@@ -24,20 +24,20 @@ async fn a_token_of_another_region_is_rejected_with_a_remedy() {
 
 #[tokio::test]
 async fn the_first_message_must_be_hello() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let mut agent = house.dial(&token).await.unwrap();
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let mut agent = fixture.dial(&token).await.unwrap();
     agent.say(&AgentMessage::AskSnapshot).await;
     assert_eq!(agent.refusal().await.code(), Code::InvalidArgument);
 }
 
 #[tokio::test]
 async fn a_monitor_that_is_added_reaches_the_agent_as_a_delta() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     assert!(agent.assignment().await.is_empty());
-    let monitor = house.monitor(&["us-east"]).await;
+    let monitor = fixture.monitor(&["us-east"]).await;
     let upserts = agent
         .until(|message| match message {
             CoordinatorMessage::Delta(delta) => Some(delta.upserts),
@@ -49,58 +49,58 @@ async fn a_monitor_that_is_added_reaches_the_agent_as_a_delta() {
 
 #[tokio::test]
 async fn a_revoked_token_closes_its_open_streams() {
-    let house = House::build().await;
-    let (record, token) = house.token("us-east").await;
-    let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;
-    let by = Actor::coordinator();
+    let fixture = House::build().await;
+    let (record, token) = fixture.token("us-east").await;
+    let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
+    let actor = Actor::coordinator();
     let id = record.id.to_string();
-    house.engine.revoke_agent_token(by, &id).await.unwrap();
+    fixture.engine.revoke_agent_token(actor, &id).await.unwrap();
     assert_eq!(agent.until(leave).await, Leave::Revoked);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
-    let again = house.dial(&token).await.err().unwrap();
+    let again = fixture.dial(&token).await.err().unwrap();
     assert_eq!(again.code(), Code::Unauthenticated);
 }
 
 #[tokio::test]
 async fn a_newer_process_permanently_replaces_the_older() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let (mut older, first) = house.agent(&token, "us-east", boot(1)).await;
-    let (_newer, second) = house.agent(&token, "us-east", boot(2)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let (mut older, first) = fixture.agent(&token, "us-east", boot(1)).await;
+    let (_newer, second) = fixture.agent(&token, "us-east", boot(2)).await;
     assert_eq!(first.agent, second.agent);
     assert_eq!(older.until(leave).await, Leave::Replaced);
-    let mut back = house.dial(&token).await.unwrap();
-    back.hello("us-east", boot(1)).await;
-    assert_eq!(back.refusal().await.code(), Code::FailedPrecondition);
+    let mut reconnected = fixture.dial(&token).await.unwrap();
+    reconnected.hello("us-east", boot(1)).await;
+    assert_eq!(reconnected.refusal().await.code(), Code::FailedPrecondition);
 }
 
 #[tokio::test]
 async fn drained_sessions_acknowledge_results_before_closing() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let monitor = house.monitor(&["us-east"]).await;
-    let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let monitor = fixture.monitor(&["us-east"]).await;
+    let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     agent.assignment().await;
     let result = agent.result(monitor, Outcome::Up);
     agent.results(1, vec![result]).await;
     agent.until(ack).await;
-    house.engine.close_sessions();
+    fixture.engine.close_sessions();
     assert_eq!(agent.until(leave).await, Leave::Drain);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
 }
 
 #[tokio::test]
 async fn shutdown_acknowledges_received_results_and_sends_go_away() {
-    let house = House::build().await;
-    let (_, token) = house.token("us-east").await;
-    let monitor = house.monitor(&["us-east"]).await;
-    let (mut agent, _) = house.agent(&token, "us-east", boot(1)).await;
+    let fixture = House::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let monitor = fixture.monitor(&["us-east"]).await;
+    let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     agent.assignment().await;
     agent
         .results(1, vec![agent.result(monitor, Outcome::Up)])
         .await;
     assert_eq!(agent.until(ack).await.seq, 1);
-    assert!(house.servers.shut_down(PATIENCE).await);
+    assert!(fixture.servers.shut_down(PATIENCE).await);
     assert_eq!(agent.until(leave).await, Leave::Drain);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
 }

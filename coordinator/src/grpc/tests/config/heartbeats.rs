@@ -31,12 +31,12 @@ fn with(heartbeats: Vec<v1::Heartbeat>) -> v1::Configuration {
     configuration
 }
 
-fn stored(scene: &Fixture) -> Vec<Arc<Heartbeat>> {
-    let configuration = scene.engine.configuration();
+fn stored(fixture: &Fixture) -> Vec<Arc<Heartbeat>> {
+    let configuration = fixture.engine.configuration();
     configuration.heartbeats.into_values().collect()
 }
 
-/// What is done, and to what: `create heartbeat nightly`.
+/// Describes each heartbeat step, for example `create heartbeat nightly`.
 fn said(steps: &[v1::ConfigStep]) -> Vec<String> {
     let line = |step: &v1::ConfigStep| {
         let action = step.action().as_str_name().to_lowercase();
@@ -52,17 +52,17 @@ fn said(steps: &[v1::ConfigStep]) -> Vec<String> {
 
 #[tokio::test]
 async fn heartbeats_are_created_once_and_keep_their_tokens() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let wanted = || with(vec![heartbeat("nightly"), heartbeat("weekly")]);
     let first = client.apply(apply(wanted())).await.unwrap().into_inner();
     assert_eq!(
         said(&first.steps),
         ["create heartbeat nightly", "create heartbeat weekly"]
     );
-    let made = stored(&scene);
-    assert!(made.iter().all(|one| one.tokens.len() == 1));
-    assert_ne!(made[0].tokens[0].digest, made[1].tokens[0].digest);
+    let created = stored(&fixture);
+    assert!(created.iter().all(|one| one.tokens.len() == 1));
+    assert_ne!(created[0].tokens[0].digest, created[1].tokens[0].digest);
 
     let again = client.apply(apply(wanted())).await.unwrap().into_inner();
     assert_eq!((again.steps.len(), again.unchanged), (0, 7));
@@ -76,16 +76,16 @@ async fn heartbeats_are_created_once_and_keep_their_tokens() {
         said(&changed.steps),
         ["update heartbeat nightly every: 25h -> 1h post_only: false -> true"]
     );
-    assert_eq!(stored(&scene)[0].tokens, made[0].tokens);
-    scene.stop().await;
+    assert_eq!(stored(&fixture)[0].tokens, created[0].tokens);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn exported_heartbeats_omit_tokens_and_match_the_stored_ones() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
-    let wanted = with(vec![heartbeat("nightly")]);
-    client.apply(apply(wanted)).await.unwrap();
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
+    let desired = with(vec![heartbeat("nightly")]);
+    client.apply(apply(desired)).await.unwrap();
     let exported = exported(&mut client).await;
     let [nightly] = &exported.heartbeats[..] else {
         panic!("one heartbeat: {exported:?}");
@@ -96,13 +96,13 @@ async fn exported_heartbeats_omit_tokens_and_match_the_stored_ones() {
     let planned = client.plan(plan(exported)).await.unwrap().into_inner();
     assert_eq!((planned.steps, planned.problems), (vec![], vec![]));
     assert_eq!(planned.unchanged, 6);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn thousands_of_heartbeats_are_exported_in_parts() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let all = (0..3000).map(|n| {
         let mut one = heartbeat(&format!("job-{n:04}"));
         let spec = one.spec.as_mut().unwrap();
@@ -121,29 +121,29 @@ async fn thousands_of_heartbeats_are_exported_in_parts() {
         (exported.monitors.len(), exported.heartbeats.len()),
         (2, 3000)
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_invalid_heartbeat_changes_nothing() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let mut none = heartbeat("none");
     none.spec.as_mut().unwrap().schedule = None;
     let configuration = with(vec![heartbeat("nightly"), none, heartbeat("api")]);
-    let refused = client.apply(apply(configuration.clone())).await;
-    assert_eq!(refused.unwrap_err().code(), Code::InvalidArgument);
+    let rejected = client.apply(apply(configuration.clone())).await;
+    assert_eq!(rejected.unwrap_err().code(), Code::InvalidArgument);
     let planned = client.plan(plan(configuration)).await.unwrap().into_inner();
     let fields: Vec<&str> = planned.problems.iter().map(|p| p.field.as_str()).collect();
     assert_eq!(fields, ["heartbeats[1].every", "heartbeats[2].name"]);
     assert_eq!(exported(&mut client).await, v1::Configuration::default());
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_heartbeat_change_invalidates_a_plan() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     client.apply(apply(whole())).await.unwrap();
     let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
     let other = apply(with(vec![heartbeat("nightly")]));
@@ -152,16 +152,16 @@ async fn a_heartbeat_change_invalidates_a_plan() {
         etag,
         ..apply(with(vec![heartbeat("weekly")]))
     };
-    let refused = client.apply(late).await.unwrap_err();
-    assert_eq!(refused.code(), Code::Aborted);
-    assert_eq!(stored(&scene).len(), 1);
-    scene.stop().await;
+    let rejected = client.apply(late).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::Aborted);
+    assert_eq!(stored(&fixture).len(), 1);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
-    let scene = Fixture::start().await;
-    let mut client = client(&scene);
+    let fixture = Fixture::start().await;
+    let mut client = client(&fixture);
     let both = with(vec![heartbeat("nightly"), heartbeat("weekly")]);
     client.apply(apply(both)).await.unwrap();
     let prune = v1::ApplyRequest {
@@ -172,10 +172,10 @@ async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
     };
     let done = client.apply(prune).await.unwrap().into_inner();
     assert_eq!(said(&done.steps), ["delete heartbeat nightly"]);
-    let left = stored(&scene);
+    let left = stored(&fixture);
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].spec.name.as_str(), "weekly");
-    let audit = scene
+    let audit = fixture
         .engine
         .stores()
         .audit((Time::FAR_FUTURE, PendingId::START), 99)
@@ -189,5 +189,5 @@ async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
         said,
         [("heartbeat.create", "apply"), ("heartbeat.remove", "apply")]
     );
-    scene.stop().await;
+    fixture.stop().await;
 }

@@ -9,8 +9,8 @@ use crate::http::testkit::Fixture;
 
 #[tokio::test]
 async fn every_url_format_works_with_every_method() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
     let forms = [
         ("", Signal::Success),
         ("/", Signal::Success),
@@ -24,21 +24,25 @@ async fn every_url_format_works_with_every_method() {
     for before in ["/ping", "/api/heartbeat", "/api/heartbeats"] {
         for (after, signal) in forms {
             for method in [Method::Get, Method::Head, Method::Post, Method::Put] {
-                let path = format!("{before}/{}{after}", made.token);
-                let answer = scene.request(method.as_str(), &path).await;
+                let path = format!("{before}/{}{after}", heartbeat.token);
+                let response = fixture.request(method.as_str(), &path).await;
                 let body = if method == Method::Head { "" } else { "OK" };
-                assert_eq!((answer.status, &*answer.body), (200, body), "{answer:?}");
-                assert_eq!(answer.header("cache-control"), Some("no-store"));
-                assert_eq!(answer.header("content-length"), Some("2"));
-                assert_eq!(answer.header("set-cookie"), None);
+                assert_eq!(
+                    (response.status, &*response.body),
+                    (200, body),
+                    "{response:?}"
+                );
+                assert_eq!(response.header("cache-control"), Some("no-store"));
+                assert_eq!(response.header("content-length"), Some("2"));
+                assert_eq!(response.header("set-cookie"), None);
                 let rid = after.split_once("rid=").map(|(_, rest)| rest);
                 let rid = rid.and_then(|rest| rest.split('&').next());
                 expected.push((signal, method, rid.map(str::to_owned)));
             }
         }
     }
-    let pings = scene.pings(made.id).await;
-    let said: Vec<_> = pings
+    let pings = fixture.pings(heartbeat.id).await;
+    let recorded: Vec<_> = pings
         .iter()
         .map(|ping| {
             (
@@ -48,7 +52,7 @@ async fn every_url_format_works_with_every_method() {
             )
         })
         .collect();
-    assert_eq!(said, expected[expected.len() - said.len()..]);
+    assert_eq!(recorded, expected[expected.len() - recorded.len()..]);
     let counted: u32 = pings.iter().map(|ping| ping.count).sum();
     assert_eq!(usize::try_from(counted).unwrap(), expected.len());
     assert!(
@@ -56,13 +60,13 @@ async fn every_url_format_works_with_every_method() {
             .iter()
             .all(|ping| ping.from == "127.0.0.1".parse().ok())
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_unknown_token_is_not_found_and_not_echoed() {
-    let scene = Fixture::start().await;
-    scene.heartbeat("nightly").await;
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("nightly").await;
     let foreign = random::alphanumeric::<22>();
     let paths = [
         format!("/ping/{foreign}"),
@@ -78,129 +82,149 @@ async fn an_unknown_token_is_not_found_and_not_echoed() {
     ];
     for path in &paths {
         for method in ["GET", "POST"] {
-            let answer = scene.request(method, path).await;
-            assert_eq!((answer.status, &*answer.body), (404, "not found"), "{path}");
-            assert_eq!(answer.header("cache-control"), Some("no-store"));
+            let response = fixture.request(method, path).await;
+            assert_eq!(
+                (response.status, &*response.body),
+                (404, "not found"),
+                "{path}"
+            );
+            assert_eq!(response.header("cache-control"), Some("no-store"));
         }
     }
-    let unknown = scene.engine.metrics().heartbeats.pings.unknown.get();
+    let unknown = fixture.engine.metrics().heartbeats.pings.unknown.get();
     assert_eq!(usize::try_from(unknown).unwrap(), 2 * paths.len());
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_rejection_lists_the_allowed_values() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    let path = format!("/ping/{}", made.token);
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let path = format!("/ping/{}", heartbeat.token);
     for method in ["DELETE", "PATCH", "OPTIONS", "PROPFIND"] {
-        let answer = scene.request(method, &path).await;
-        assert_eq!(answer.status, 405, "{method}");
-        assert_eq!(answer.header("allow"), Some("get, head, post, put"));
-        assert_eq!(answer.header("cache-control"), Some("no-store"));
+        let response = fixture.request(method, &path).await;
+        assert_eq!(response.status, 405, "{method}");
+        assert_eq!(response.header("allow"), Some("get, head, post, put"));
+        assert_eq!(response.header("cache-control"), Some("no-store"));
     }
     for bad in ["/256", "/done", "/-1", "/start/start"] {
-        let answer = scene.request("GET", &format!("{path}{bad}")).await;
-        assert_eq!(answer.status, 400, "{bad}");
-        assert!(answer.body.contains("exit code"), "{answer:?}");
+        let response = fixture.request("GET", &format!("{path}{bad}")).await;
+        assert_eq!(response.status, 400, "{bad}");
+        assert!(response.body.contains("exit code"), "{response:?}");
     }
-    assert!(scene.pings(made.id).await.is_empty());
-    assert_eq!(scene.engine.metrics().heartbeats.pings.refused.get(), 8);
-    scene.stop().await;
+    assert!(fixture.pings(heartbeat.id).await.is_empty());
+    assert_eq!(fixture.engine.metrics().heartbeats.pings.refused.get(), 8);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn an_invalid_run_id_is_ignored_and_reported() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    let path = format!("/ping/{}", made.token);
-    let answer = scene.request("GET", &format!("{path}?rid=")).await;
-    assert_eq!((answer.status, &*answer.body), (200, "OK"));
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let path = format!("/ping/{}", heartbeat.token);
+    let response = fixture.request("GET", &format!("{path}?rid=")).await;
+    assert_eq!((response.status, &*response.body), (200, "OK"));
     let long = format!("rid={}", "x".repeat(65));
     for bad in ["rid=a%20b", "rid=2026-11-27T00:35:36+00:00", &long] {
-        let answer = scene.request("GET", &format!("{path}?{bad}")).await;
-        let said = "OK; ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
-        assert_eq!((answer.status, &*answer.body), (200, said), "{bad}");
+        let response = fixture.request("GET", &format!("{path}?{bad}")).await;
+        let expected = "OK; ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
+        assert_eq!((response.status, &*response.body), (200, expected), "{bad}");
     }
-    let pings = scene.pings(made.id).await;
+    let pings = fixture.pings(heartbeat.id).await;
     assert_eq!(pings.len(), 4);
     assert!(pings.iter().all(|ping| ping.rid.is_none()));
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_post_only_heartbeat_rejects_link_previews() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let draft = HeartbeatDraft {
         post_only: Some(true),
         ..HeartbeatDraft::default()
     };
-    let made = scene.heartbeat_with("nightly", draft).await;
-    let path = format!("/ping/{}", made.token);
+    let heartbeat = fixture.heartbeat_with("nightly", draft).await;
+    let path = format!("/ping/{}", heartbeat.token);
     for method in ["GET", "HEAD", "PUT", "DELETE"] {
-        let answer = scene.request(method, &path).await;
+        let response = fixture.request(method, &path).await;
         let allow = if method == "DELETE" {
             "get, head, post, put"
         } else {
             "post"
         };
-        assert_eq!((answer.status, answer.header("allow")), (405, Some(allow)));
+        assert_eq!(
+            (response.status, response.header("allow")),
+            (405, Some(allow))
+        );
     }
-    assert_eq!(scene.request("POST", &path).await.status, 200);
-    assert_eq!(scene.pings(made.id).await.len(), 1);
-    scene.stop().await;
+    assert_eq!(fixture.request("POST", &path).await.status, 200);
+    assert_eq!(fixture.pings(heartbeat.id).await.len(), 1);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_rotated_token_is_valid_during_the_overlap() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
     let rotate = async |overlap| {
-        let (text, kept) = token::for_pings(&scene.key);
-        let by = Actor::coordinator();
-        let rotated = scene.engine.rotate_ping_token(by, "nightly", kept, overlap);
+        let (text, record) = token::for_pings(&fixture.key);
+        let actor = Actor::coordinator();
+        let rotated = fixture
+            .engine
+            .rotate_ping_token(actor, "nightly", record, overlap);
         rotated.await.unwrap();
         text
     };
-    let status = async |token: &str| scene.request("GET", &format!("/ping/{token}")).await.status;
+    let status = async |token: &str| {
+        fixture
+            .request("GET", &format!("/ping/{token}"))
+            .await
+            .status
+    };
     let second = rotate(None).await;
     assert_eq!(
-        (status(&made.token).await, status(&second).await),
+        (status(&heartbeat.token).await, status(&second).await),
         (200, 200)
     );
     let third = rotate(Some(std::time::Duration::ZERO)).await;
     assert_eq!((status(&second).await, status(&third).await), (404, 200));
-    assert_eq!(status(&made.token).await, 404, "a third one is dropped");
-    scene
+    assert_eq!(
+        status(&heartbeat.token).await,
+        404,
+        "a third one is dropped"
+    );
+    fixture
         .engine
         .remove_heartbeat(Actor::coordinator(), "nightly", None)
         .await
         .unwrap();
     assert_eq!(status(&third).await, 404);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_ping_to_a_paused_heartbeat_is_recorded() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    scene
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    fixture
         .engine
         .pause_heartbeat(Actor::coordinator(), "nightly", true)
         .await
         .unwrap();
-    let answer = scene.request("GET", &format!("/ping/{}", made.token)).await;
-    assert_eq!(answer.status, 200);
-    assert_eq!(scene.pings(made.id).await.len(), 1);
-    assert!(scene.stored("nightly").paused);
-    scene.stop().await;
+    let response = fixture
+        .request("GET", &format!("/ping/{}", heartbeat.token))
+        .await;
+    assert_eq!(response.status, 200);
+    assert_eq!(fixture.pings(heartbeat.id).await.len(), 1);
+    assert!(fixture.stored("nightly").paused);
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn ping_formats_of_other_tools_keep_their_meaning() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    let path = format!("/ping/{}", made.token);
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let path = format!("/ping/{}", heartbeat.token);
     let cases = [
         ("?status=down&msg=disk%20full&ping=", "OK", Signal::Fail),
         ("?status=up&msg=OK&ping=", "OK", Signal::Success),
@@ -221,11 +245,15 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
         ),
         ("?status=&exit_code=3", "OK", Signal::Exit(3)),
     ];
-    for (after, said, _) in cases {
-        let answer = scene.request("GET", &format!("{path}{after}")).await;
-        assert_eq!((answer.status, &*answer.body), (200, said), "{after}");
+    for (after, expected, _) in cases {
+        let response = fixture.request("GET", &format!("{path}{after}")).await;
+        assert_eq!(
+            (response.status, &*response.body),
+            (200, expected),
+            "{after}"
+        );
     }
-    let pings = scene.pings(made.id).await;
+    let pings = fixture.pings(heartbeat.id).await;
     let signals: Vec<_> = pings.iter().map(|ping| ping.signal).collect();
     assert_eq!(signals, cases.map(|(_, _, signal)| signal));
     assert_eq!(pings[2].rid.as_deref(), Some("a"));
@@ -233,14 +261,14 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
     assert_eq!(pings[0].message.as_deref(), Some("disk full"));
     assert!(pings[1..].iter().all(|ping| ping.message.is_none()));
     assert_eq!(pings[1].body_size, 0, "which says nothing");
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test]
 async fn extra_slashes_and_line_breaks_in_the_url_are_ignored() {
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    let token = &made.token;
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let token = &heartbeat.token;
     let paths = [
         format!("//ping/{token}"),
         format!("/ping//{token}"),
@@ -250,9 +278,9 @@ async fn extra_slashes_and_line_breaks_in_the_url_are_ignored() {
         format!("/ping/%22{token}%22?rid=a%0D"),
     ];
     for path in &paths {
-        let answer = scene.request("GET", path).await;
-        assert_eq!((answer.status, &*answer.body), (200, "OK"), "{path}");
+        let response = fixture.request("GET", path).await;
+        assert_eq!((response.status, &*response.body), (200, "OK"), "{path}");
     }
-    assert_eq!(scene.pings(made.id).await.len(), paths.len());
-    scene.stop().await;
+    assert_eq!(fixture.pings(heartbeat.id).await.len(), paths.len());
+    fixture.stop().await;
 }

@@ -9,7 +9,6 @@ use vigilmon_store::token;
 
 use crate::http::testkit::Fixture;
 
-/// What was logged.
 #[derive(Clone, Default)]
 struct Written(Arc<Mutex<Vec<u8>>>);
 
@@ -33,19 +32,19 @@ impl<'a> MakeWriter<'a> for Written {
 
 #[tokio::test]
 async fn no_token_is_logged_at_any_level() {
-    let written = Written::default();
+    let captured = Written::default();
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(tracing::Level::TRACE)
-        .with_writer(written.clone())
+        .with_writer(captured.clone())
         .finish();
-    let _here = tracing::subscriber::set_default(subscriber);
-    let scene = Fixture::start().await;
-    let made = scene.heartbeat("nightly").await;
-    let (key, record) = token::project_key(&scene.key);
-    let by = Actor::coordinator();
-    scene.engine.set_ping_key(by, record).await.unwrap();
+    let _guard = tracing::subscriber::set_default(subscriber);
+    let fixture = Fixture::start().await;
+    let heartbeat = fixture.heartbeat("nightly").await;
+    let (key, record) = token::project_key(&fixture.key);
+    let actor = Actor::coordinator();
+    fixture.engine.set_ping_key(actor, record).await.unwrap();
 
-    let (token, foreign) = (&made.token, "canary5f1ccanary5f1cca");
+    let (token, foreign) = (&heartbeat.token, "canary5f1ccanary5f1cca");
     for path in [
         format!("/ping/{token}"),
         format!("/ping/{token}/nonsense"),
@@ -55,25 +54,25 @@ async fn no_token_is_logged_at_any_level() {
         format!("/ping/s/{key}/other?create=1"),
         format!("/ping/s/pk_{foreign}/nightly"),
     ] {
-        scene.request("GET", &path).await;
-        scene.request("DELETE", &path).await;
+        fixture.request("GET", &path).await;
+        fixture.request("DELETE", &path).await;
     }
     let malformed = format!("GET /ping/{token} x HTTP/1.1\r\n\r\n");
-    assert_eq!(scene.send(malformed.as_bytes()).await.status, 400);
+    assert_eq!(fixture.send(malformed.as_bytes()).await.status, 400);
     let client = reqwest::Client::builder()
         .http2_prior_knowledge()
         .no_proxy();
-    let url = format!("http://{}/ping/{token}", scene.address);
+    let url = format!("http://{}/ping/{token}", fixture.address);
     client.build().unwrap().get(&url).send().await.unwrap();
-    scene.stop().await;
+    fixture.stop().await;
 
-    let log = String::from_utf8(written.0.lock().unwrap().clone()).unwrap();
+    let log = String::from_utf8(captured.0.lock().unwrap().clone()).unwrap();
     assert!(log.contains("TRACE"), "much is logged");
     for secret in [token.as_str(), key.as_str(), foreign] {
-        // The client of this test says what it asks for; that is not ours.
-        let told = log
+        // Ignore the test's own HTTP client, which logs its URLs.
+        let leak = log
             .lines()
             .find(|line| line.contains(secret) && !line.contains("reqwest"));
-        assert_eq!(told, None);
+        assert_eq!(leak, None);
     }
 }

@@ -10,7 +10,7 @@ fn parse(text: &str) -> Result<DatabaseUrl, String> {
 
 #[test]
 fn provider_urls_are_parsed() {
-    for (given, read) in [
+    for (input, expected) in [
         ("postgres://u:p@db/app", "db:5432/app"),
         (" 'PostgreSQL://u:p@db'\r\n", "db:5432/u"),
         (
@@ -32,15 +32,15 @@ fn provider_urls_are_parsed() {
             "%2Frun%2Fpostgresql:5432/app",
         ),
     ] {
-        let url = parse(given).unwrap();
-        assert_eq!(url.to_string(), format!("postgres://{read}"));
-        assert_eq!(url.password.unwrap().expose(), "p", "{given}");
+        let url = parse(input).unwrap();
+        assert_eq!(url.to_string(), format!("postgres://{expected}"));
+        assert_eq!(url.password.unwrap().expose(), "p", "{input}");
     }
 }
 
 #[test]
 fn a_socket_directory_is_separated_from_its_port_and_displayed_as_a_valid_url() {
-    for (given, host, port) in [
+    for (input, host, port) in [
         ("%2Frun%2Fpostgresql:5433/db", "/run/postgresql", 5433),
         ("%2frun:/db?port=7", "/run", 7),
         ("%2Frun%3A5433/db", "/run:5433", 5432),
@@ -50,10 +50,10 @@ fn a_socket_directory_is_separated_from_its_port_and_displayed_as_a_valid_url() 
         ("/db?host=/run:1", "/run:1", 5432),
         (":5433/db?host=/run", "/run", 5433),
     ] {
-        let url = parse(&format!("postgres://u@{given}")).unwrap();
+        let url = parse(&format!("postgres://u@{input}")).unwrap();
         let displayed = parse(&url.to_string()).unwrap();
         for server in [&url.servers[0], &displayed.servers[0]] {
-            assert_eq!((server.host.as_str(), server.port), (host, port), "{given}");
+            assert_eq!((server.host.as_str(), server.port), (host, port), "{input}");
         }
     }
     assert!(
@@ -107,12 +107,12 @@ fn without_sslmode_only_local_hosts_skip_verification() {
 
 #[test]
 fn all_problems_are_reported_without_the_password() {
-    let said =
+    let error =
         parse("postgres://u:hunter2@db:0/app?sslmode=on&pool=5&sslrootcert=none.pem").unwrap_err();
     for part in ["port", "`on`", "`pool`", "none.pem"] {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(error.contains(part), "{part}: {error}");
     }
-    for wrong in [
+    for invalid in [
         "mysql://u:hunter2@db/app",
         "postgres://db/app&password=hunter2",
         "postgres://db/app?sslrootcert=ca.pem;password=hunter2",
@@ -122,7 +122,10 @@ fn all_problems_are_reported_without_the_password() {
         "postgres://db/app?password=a&hunter2",
         "postgres://db/app?sslmode=require;password=hunter2",
     ] {
-        assert!(!parse(wrong).unwrap_err().contains("hunter2"), "{wrong}");
+        assert!(
+            !parse(invalid).unwrap_err().contains("hunter2"),
+            "{invalid}"
+        );
     }
 }
 

@@ -52,12 +52,12 @@ fn query(monitor: u64) -> ResultQuery {
     }
 }
 
-async fn read(bed: &Bed, query: &ResultQuery) -> Vec<RegionResult> {
-    bed.stores.history.results(query).await.unwrap()
+async fn read(fixture: &Bed, query: &ResultQuery) -> Vec<RegionResult> {
+    fixture.stores.history.results(query).await.unwrap()
 }
 
-async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut Bed) {
-    let history = &bed.stores.history;
+async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: &mut Bed) {
+    let history = &fixture.stores.history;
     let up = |seconds| samples::up(1, 1, at(seconds));
     let other_monitor = samples::up(2, 1, at(4000));
     let live = [up(10), up(4000), up(90_000), up(95_000), other_monitor];
@@ -79,13 +79,13 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(bed: &mut
         found.sort_unstable();
         let expected = [(at(4000), false), (at(4001), true), (at(90_000), false)];
         assert_eq!(found, expected, "sealed: {is_sealed}");
-        assert_eq!(read(bed, &query(1)).await.len(), 5);
+        assert_eq!(read(fixture, &query(1)).await.len(), 5);
         history.seal(history.last(), at(200_000)).await.unwrap();
     }
 }
 
-async fn sealing_several_partitions_keeps_every_result(bed: &mut Bed) {
-    let history = &bed.stores.history;
+async fn sealing_several_partitions_keeps_every_result(fixture: &mut Bed) {
+    let history = &fixture.stores.history;
     let result = |monitor: u64, minute: u64| match minute == monitor * 4 {
         true => samples::down(monitor, 1, at(minute * 60)),
         false => samples::up(monitor, 2, at(minute * 60)),
@@ -99,12 +99,12 @@ async fn sealing_several_partitions_keeps_every_result(bed: &mut Bed) {
     assert!(history.replay(HistoryNo(0), 1).await.unwrap().is_empty());
     for monitor in 0..50 {
         let expected: Vec<_> = (0..201).rev().map(|it| result(monitor, it)).collect();
-        assert_eq!(read(bed, &query(monitor)).await, expected);
+        assert_eq!(read(fixture, &query(monitor)).await, expected);
     }
 }
 
-async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(bed: &mut Bed) {
-    let history = &bed.stores.history;
+async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(fixture: &mut Bed) {
+    let history = &fixture.stores.history;
     let times = [90_000, 86_401, 86_400, 86_399, 3601, 3600, 3599, 0].map(at);
     let all = times.map(|time| samples::up(1, 1, time));
     history.append(&all).await.unwrap();
@@ -121,12 +121,12 @@ async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(bed: &mut Be
             limit: 3,
             ..query(1)
         };
-        assert_eq!(read(bed, &query).await, expected, "{from} to {to}");
+        assert_eq!(read(fixture, &query).await, expected, "{from} to {to}");
     }
 }
 
-async fn groups_are_numbered_and_replayed_in_order(bed: &mut Bed) {
-    let history = &bed.stores.history;
+async fn groups_are_numbered_and_replayed_in_order(fixture: &mut Bed) {
+    let history = &fixture.stores.history;
     for n in 1..=5 {
         let group = [samples::up(n, 1, at(n)), samples::down(n, 2, at(n))];
         assert_eq!(history.append(&group).await.unwrap(), HistoryNo(n));
@@ -136,8 +136,8 @@ async fn groups_are_numbered_and_replayed_in_order(bed: &mut Bed) {
         HistoryNo(5),
         "nothing to store"
     );
-    bed.reopen().await;
-    let history = &bed.stores.history;
+    fixture.reopen().await;
+    let history = &fixture.stores.history;
     assert_eq!(history.last(), HistoryNo(5));
     let chunks = history.replay(HistoryNo(2), 2).await.unwrap();
     let numbers: Vec<_> = chunks.iter().map(|c| c.no.0).collect();
@@ -148,21 +148,26 @@ async fn groups_are_numbered_and_replayed_in_order(bed: &mut Bed) {
     assert_eq!(next, HistoryNo(6));
 }
 
-async fn a_group_that_was_back_filled_stays_marked(bed: &mut Bed) {
-    let history = &bed.stores.history;
+async fn a_group_that_was_back_filled_stays_marked(fixture: &mut Bed) {
+    let history = &fixture.stores.history;
     let group = [samples::down(1, 1, at(1))];
     history.append(&group).await.unwrap();
     history.append_back_filled(&group).await.unwrap();
-    bed.reopen().await;
-    let chunks = bed.stores.history.replay(HistoryNo(0), 9).await.unwrap();
+    fixture.reopen().await;
+    let chunks = fixture
+        .stores
+        .history
+        .replay(HistoryNo(0), 9)
+        .await
+        .unwrap();
     let marks: Vec<_> = chunks.iter().map(|c| (c.no.0, c.back_filled)).collect();
     assert_eq!(marks, [(1, false), (2, true)]);
     assert_eq!(chunks[1].results, group);
 }
 
-async fn concurrent_appends_get_unique_numbers(bed: &mut Bed) {
+async fn concurrent_appends_get_unique_numbers(fixture: &mut Bed) {
     let append = |n| {
-        let history = bed.stores.history.clone();
+        let history = fixture.stores.history.clone();
         async move { history.append(&[samples::up(n, 1, at(n))]).await }
     };
     let numbers = futures_util::future::try_join_all((0..200).map(append))
@@ -170,8 +175,13 @@ async fn concurrent_appends_get_unique_numbers(bed: &mut Bed) {
         .unwrap();
     let distinct: BTreeSet<_> = numbers.iter().copied().collect();
     assert_eq!(distinct, (1..=200).map(HistoryNo).collect());
-    bed.reopen().await;
-    let chunks = bed.stores.history.replay(HistoryNo(0), 1000).await.unwrap();
+    fixture.reopen().await;
+    let chunks = fixture
+        .stores
+        .history
+        .replay(HistoryNo(0), 1000)
+        .await
+        .unwrap();
     for chunk in chunks {
         let n = numbers.iter().position(|no| *no == chunk.no).unwrap();
         let n = u64::try_from(n).unwrap();
@@ -179,43 +189,50 @@ async fn concurrent_appends_get_unique_numbers(bed: &mut Bed) {
     }
 }
 
-async fn a_result_stored_twice_is_read_once(bed: &mut Bed) {
+async fn a_result_stored_twice_is_read_once(fixture: &mut Bed) {
     let result = samples::up(1, 1, at(1));
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     history
         .append(&[result.clone(), result.clone()])
         .await
         .unwrap();
     history.append(std::slice::from_ref(&result)).await.unwrap();
-    assert_eq!(read(bed, &query(1)).await, std::slice::from_ref(&result));
+    assert_eq!(
+        read(fixture, &query(1)).await,
+        std::slice::from_ref(&result)
+    );
     let later = at(1) + SEAL_AGE;
     assert_eq!(history.seal(HistoryNo(1), later).await.unwrap(), 2);
-    assert_eq!(read(bed, &query(1)).await, std::slice::from_ref(&result));
+    assert_eq!(
+        read(fixture, &query(1)).await,
+        std::slice::from_ref(&result)
+    );
     assert_eq!(history.seal(HistoryNo(2), later).await.unwrap(), 1);
-    assert_eq!(read(bed, &query(1)).await, [result]);
+    assert_eq!(read(fixture, &query(1)).await, [result]);
 }
 
-async fn results_are_newest_first_by_region_time_and_limit(bed: &mut Bed) {
+async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Bed) {
     let mut all = Vec::new();
     for n in 0..240_u64 {
-        // Three hours around midnight, two agents, and another monitor in between.
+        // Six hours of results from two agents, interleaved with those of another monitor.
         let started = at(n * 90);
         all.push(samples::up(1, n % 2, started));
-        bed.stores
+        fixture
+            .stores
             .history
             .append(&[samples::up(2, 1, started)])
             .await
             .unwrap();
     }
-    bed.stores.history.append(&all).await.unwrap();
+    fixture.stores.history.append(&all).await.unwrap();
     all.reverse();
     for is_sealed in [false, true] {
-        assert_eq!(read(bed, &query(1)).await, all, "sealed: {is_sealed}");
+        assert_eq!(read(fixture, &query(1)).await, all, "sealed: {is_sealed}");
         let limited = ResultQuery {
             limit: 7,
             ..query(1)
         };
-        assert_eq!(read(bed, &limited).await, all[..7]);
+        assert_eq!(read(fixture, &limited).await, all[..7]);
         let middle = ResultQuery {
             from: at(9000),
             to: at(9900),
@@ -223,7 +240,7 @@ async fn results_are_newest_first_by_region_time_and_limit(bed: &mut Bed) {
         };
         let expected: Vec<_> = all.iter().filter(|r| middle.matches(r)).cloned().collect();
         assert_eq!(expected.len(), 10);
-        assert_eq!(read(bed, &middle).await, expected);
+        assert_eq!(read(fixture, &middle).await, expected);
         let regional = ResultQuery {
             region: Some(samples::region(1)),
             limit: 5,
@@ -231,56 +248,64 @@ async fn results_are_newest_first_by_region_time_and_limit(bed: &mut Bed) {
         };
         let of_region = all.iter().filter(|r| r.region == samples::region(1));
         let expected: Vec<_> = of_region.take(5).cloned().collect();
-        assert_eq!(read(bed, &regional).await, expected);
-        let last = bed.stores.history.last();
-        bed.stores.history.seal(last, at(500_000)).await.unwrap();
-        bed.reopen().await;
+        assert_eq!(read(fixture, &regional).await, expected);
+        let last = fixture.stores.history.last();
+        fixture
+            .stores
+            .history
+            .seal(last, at(500_000))
+            .await
+            .unwrap();
+        fixture.reopen().await;
     }
 }
 
-async fn sealing_changes_no_answer(bed: &mut Bed) {
+async fn sealing_changes_no_answer(fixture: &mut Bed) {
     for n in 0..50_u64 {
         let group: Vec<_> = (0..20)
             .map(|m| samples::up(m, n % 3, at(n * 3600 + m)))
             .collect();
-        bed.stores.history.append(&group).await.unwrap();
+        fixture.stores.history.append(&group).await.unwrap();
     }
     let mut before = Vec::new();
     for m in 0..20 {
-        before.push(read(bed, &query(m)).await);
+        before.push(read(fixture, &query(m)).await);
     }
     for hours in [10, 30, 60] {
-        let last = bed.stores.history.last();
-        bed.stores
+        let last = fixture.stores.history.last();
+        fixture
+            .stores
             .history
             .seal(last, at(hours * 3600))
             .await
             .unwrap();
-        bed.reopen().await;
+        fixture.reopen().await;
         for (m, before) in (0..).zip(&before) {
-            assert_eq!(read(bed, &query(m)).await, *before);
+            assert_eq!(read(fixture, &query(m)).await, *before);
         }
     }
     assert!(
-        bed.stores
+        fixture
+            .stores
             .history
             .replay(HistoryNo(0), 100)
             .await
             .unwrap()
             .is_empty()
     );
-    assert_eq!(bed.stores.history.last(), HistoryNo(50));
+    assert_eq!(fixture.stores.history.last(), HistoryNo(50));
 }
 
-async fn only_old_applied_groups_are_sealed(bed: &mut Bed) {
+async fn only_old_applied_groups_are_sealed(fixture: &mut Bed) {
     for n in 1..=4 {
-        bed.stores
+        fixture
+            .stores
             .history
             .append(&[samples::up(n, 1, at(n * 60))])
             .await
             .unwrap();
     }
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     assert_eq!(history.seal(HistoryNo(0), at(100_000)).await.unwrap(), 0);
     assert_eq!(
         history
@@ -290,94 +315,108 @@ async fn only_old_applied_groups_are_sealed(bed: &mut Bed) {
         2
     );
     assert_eq!(history.seal(HistoryNo(3), at(100_000)).await.unwrap(), 1);
-    bed.reopen().await;
-    let left = bed.stores.history.replay(HistoryNo(0), 10).await.unwrap();
+    fixture.reopen().await;
+    let left = fixture
+        .stores
+        .history
+        .replay(HistoryNo(0), 10)
+        .await
+        .unwrap();
     assert_eq!(left.iter().map(|c| c.no.0).collect::<Vec<_>>(), [4]);
 }
 
-async fn a_late_result_joins_those_sealed_before(bed: &mut Bed) {
+async fn a_late_result_joins_those_sealed_before(fixture: &mut Bed) {
     let results: Vec<_> = (0..10).map(|n| samples::up(1, 1, at(n * 60))).collect();
     let (late, in_time): (Vec<_>, Vec<_>) = results
         .iter()
         .cloned()
         .partition(|r| r.result.started == at(300));
-    bed.stores.history.append(&in_time).await.unwrap();
-    let sealed = bed
+    fixture.stores.history.append(&in_time).await.unwrap();
+    let sealed = fixture
         .stores
         .history
         .seal(HistoryNo(1), at(3600))
         .await
         .unwrap();
     assert_eq!(sealed, 9);
-    bed.stores.history.append(&late).await.unwrap();
+    fixture.stores.history.append(&late).await.unwrap();
     let sorted: Vec<_> = results.into_iter().rev().collect();
-    assert_eq!(read(bed, &query(1)).await, sorted);
-    bed.stores
+    assert_eq!(read(fixture, &query(1)).await, sorted);
+    fixture
+        .stores
         .history
         .seal(HistoryNo(2), at(7200))
         .await
         .unwrap();
-    bed.reopen().await;
-    assert_eq!(read(bed, &query(1)).await, sorted);
+    fixture.reopen().await;
+    assert_eq!(read(fixture, &query(1)).await, sorted);
 }
 
-async fn days_are_dropped_whole(bed: &mut Bed) {
+async fn days_are_dropped_whole(fixture: &mut Bed) {
     let days: Vec<_> = (0..4)
         .map(|day| samples::up(1, 1, DAY_START + DAY * day))
         .collect();
-    bed.stores.history.append(&days).await.unwrap();
-    bed.stores
+    fixture.stores.history.append(&days).await.unwrap();
+    fixture
+        .stores
         .history
         .seal(HistoryNo(1), DAY_START + DAY * 9)
         .await
         .unwrap();
-    bed.summarise(DAY_START + DAY * 9).await;
-    bed.stores
+    fixture.summarise(DAY_START + DAY * 9).await;
+    fixture
+        .stores
         .history
         .drop_before(DAY_START + DAY * 2 + DAY / 2)
         .await
         .unwrap();
     let left = [days[3].clone(), days[2].clone()];
-    assert_eq!(read(bed, &query(1)).await, left);
-    bed.reopen().await;
-    assert_eq!(read(bed, &query(1)).await, left);
-    // A day that comes back late is a day like any other.
-    bed.stores.history.append(&days[..1]).await.unwrap();
-    bed.stores
+    assert_eq!(read(fixture, &query(1)).await, left);
+    fixture.reopen().await;
+    assert_eq!(read(fixture, &query(1)).await, left);
+    // Late results for a dropped day are stored normally.
+    fixture.stores.history.append(&days[..1]).await.unwrap();
+    fixture
+        .stores
         .history
         .seal(HistoryNo(2), DAY_START + DAY * 9)
         .await
         .unwrap();
-    assert_eq!(read(bed, &query(1)).await.len(), 3);
+    assert_eq!(read(fixture, &query(1)).await.len(), 3);
 }
 
-/// The names of audit entries before a place.
-async fn audit(bed: &Bed, before: (Time, PendingId), limit: usize) -> Vec<String> {
-    let found = bed.stores.audit(before, limit).await.unwrap();
+/// The names in the audit entries before a position.
+async fn audit(fixture: &Bed, before: (Time, PendingId), limit: usize) -> Vec<String> {
+    let found = fixture.stores.audit(before, limit).await.unwrap();
     found.into_iter().map(|entry| entry.name).collect()
 }
 
-async fn the_records_of_a_large_commit_keep_their_order_across_restarts(bed: &mut Bed) {
+async fn the_records_of_a_large_commit_keep_their_order_across_restarts(fixture: &mut Bed) {
     let entry = |n: u64| AuditEntry {
         at: samples::audit(0).at,
         ..samples::audit(n)
     };
     for numbers in [0..3, 3..1500, 1500..1503] {
         let changes = numbers.map(|n| Change::Record(HistoryRecord::Audit(entry(n))));
-        bed.stores.state.commit(changes.collect()).await.unwrap();
+        fixture
+            .stores
+            .state
+            .commit(changes.collect())
+            .await
+            .unwrap();
     }
     let newest = (Time::FAR_FUTURE, PendingId::START);
     let all: Vec<String> = (0..1503).rev().map(|n| entry(n).name).collect();
-    bed.reopen().await;
-    assert_eq!(audit(bed, newest, 2000).await, all);
-    assert_eq!(bed.stores.settle().await.unwrap(), all.len());
-    bed.reopen().await;
-    assert_eq!(bed.stores.settle().await.unwrap(), 0);
-    assert_eq!(audit(bed, newest, 2000).await, all);
+    fixture.reopen().await;
+    assert_eq!(audit(fixture, newest, 2000).await, all);
+    assert_eq!(fixture.stores.settle().await.unwrap(), all.len());
+    fixture.reopen().await;
+    assert_eq!(fixture.stores.settle().await.unwrap(), 0);
+    assert_eq!(audit(fixture, newest, 2000).await, all);
 }
 
-async fn records_reach_the_history_once(bed: &mut Bed) {
-    // Three actions in each moment: their order is that of their commits and of places in them.
+async fn records_reach_the_history_once(fixture: &mut Bed) {
+    // Three entries share each timestamp. They are ordered by commit and position within it.
     let action = |n: u64| AuditEntry {
         at: samples::audit(n / 3).at,
         ..samples::audit(n)
@@ -390,26 +429,26 @@ async fn records_reach_the_history_once(bed: &mut Bed) {
     records.push(HistoryRecord::Span(samples::span(1, 10, Some(20))));
     records.push(HistoryRecord::Span(samples::span(1, 30, None)));
     let changes = records.into_iter().map(Change::Record).collect();
-    bed.stores.state.commit(changes).await.unwrap();
+    fixture.stores.state.commit(changes).await.unwrap();
     let newest = (Time::FAR_FUTURE, PendingId::START);
     let all: Vec<String> = (0..600).rev().map(|n| action(n).name).collect();
-    assert_eq!(audit(bed, newest, 1000).await, all, "on their way");
-    bed.reopen().await;
-    // As if a crash came between the two stores: the same records arrive again.
-    let pending = bed.stores.state.pending(700).await.unwrap();
+    assert_eq!(audit(fixture, newest, 1000).await, all, "on their way");
+    fixture.reopen().await;
+    // Simulate a crash between the writes to the two stores: the same records arrive again.
+    let pending = fixture.stores.state.pending(700).await.unwrap();
     assert_eq!(pending.len(), 606);
     let again = pending
         .into_iter()
         .map(|p| p.record.with_position(p.id))
         .collect();
-    bed.stores.history.record(again).await.unwrap();
-    assert_eq!(bed.stores.settle().await.unwrap(), 606);
-    assert_eq!(bed.stores.settle().await.unwrap(), 0);
-    bed.reopen().await;
-    assert_eq!(audit(bed, newest, 1000).await, all);
-    let history = &bed.stores.history;
+    fixture.stores.history.record(again).await.unwrap();
+    assert_eq!(fixture.stores.settle().await.unwrap(), 606);
+    assert_eq!(fixture.stores.settle().await.unwrap(), 0);
+    fixture.reopen().await;
+    assert_eq!(audit(fixture, newest, 1000).await, all);
+    let history = &fixture.stores.history;
     let tenth = &history.audit(newest, 10).await.unwrap()[9];
-    let behind = audit(bed, (tenth.at, tenth.place), 5).await;
+    let behind = audit(fixture, (tenth.at, tenth.place), 5).await;
     assert_eq!(behind, all[10..15]);
     let of_one = history
         .deliveries(samples::channel_id(1), DeliveryPlace::END, 9)
@@ -434,11 +473,16 @@ async fn records_reach_the_history_once(bed: &mut Bed) {
     assert!(between.is_empty());
 }
 
-async fn incidents_can_be_filtered_by_monitor(bed: &mut Bed) {
+async fn incidents_can_be_filtered_by_monitor(fixture: &mut Bed) {
     let records = (1..=3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 10))));
-    bed.stores.history.record(records.collect()).await.unwrap();
-    bed.reopen().await;
-    let history = &bed.stores.history;
+    fixture
+        .stores
+        .history
+        .record(records.collect())
+        .await
+        .unwrap();
+    fixture.reopen().await;
+    let history = &fixture.stores.history;
     let all = history.incidents(None, Time::FAR_FUTURE, 2).await.unwrap();
     assert_eq!(all, [samples::incident(3, 10), samples::incident(2, 10)]);
     let earlier = history
@@ -454,7 +498,7 @@ async fn incidents_can_be_filtered_by_monitor(bed: &mut Bed) {
     assert_eq!(of_one, [samples::incident(2, 10)]);
 }
 
-async fn each_project_reads_only_its_own_records(bed: &mut Bed) {
+async fn each_project_reads_only_its_own_records(fixture: &mut Bed) {
     let projects = [[0; 16], [1; 16], [0xff; 16]].map(ProjectId::from_bytes);
     let project = |n: u64| projects[usize::try_from(n % 3).unwrap()];
     let entry = |n| AuditEntry {
@@ -482,10 +526,20 @@ async fn each_project_reads_only_its_own_records(bed: &mut Bed) {
             HistoryRecord::Event(event(n)),
         ]
     });
-    bed.stores.history.record(records.collect()).await.unwrap();
-    bed.stores.history.drop_before(event(6).at).await.unwrap();
-    bed.reopen().await;
-    let (history, end) = (&bed.stores.history, Time::FAR_FUTURE);
+    fixture
+        .stores
+        .history
+        .record(records.collect())
+        .await
+        .unwrap();
+    fixture
+        .stores
+        .history
+        .drop_before(event(6).at)
+        .await
+        .unwrap();
+    fixture.reopen().await;
+    let (history, end) = (&fixture.stores.history, Time::FAR_FUTURE);
     for n in 3..6 {
         let own = project(n);
         let entries = history.audit_in(own, (end, PendingId::START), 9).await;
@@ -502,17 +556,17 @@ async fn each_project_reads_only_its_own_records(bed: &mut Bed) {
     }
 }
 
-async fn a_closed_store_says_so(bed: &mut Bed) {
-    bed.stores.close().await.unwrap();
-    let refused = bed.stores.state.commit(Vec::new()).await.unwrap_err();
-    assert_eq!(refused, StoreError::Closed { store: "state" });
-    let refused = bed
+async fn a_closed_store_says_so(fixture: &mut Bed) {
+    fixture.stores.close().await.unwrap();
+    let error = fixture.stores.state.commit(Vec::new()).await.unwrap_err();
+    assert_eq!(error, StoreError::Closed { store: "state" });
+    let error = fixture
         .stores
         .history
         .append(&[samples::up(1, 1, at(1))])
         .await
         .unwrap_err();
-    assert_eq!(refused, StoreError::Closed { store: "history" });
-    let refused = bed.stores.history.results(&query(1)).await.unwrap_err();
-    assert_eq!(refused, StoreError::Closed { store: "history" });
+    assert_eq!(error, StoreError::Closed { store: "history" });
+    let error = fixture.stores.history.results(&query(1)).await.unwrap_err();
+    assert_eq!(error, StoreError::Closed { store: "history" });
 }

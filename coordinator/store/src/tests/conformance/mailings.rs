@@ -61,7 +61,7 @@ fn mailings() -> Mailings {
     }
 }
 
-async fn mailings_and_their_cursor_are_stored_until_they_are_removed(bed: &mut Bed) {
+async fn mailings_and_their_cursor_are_stored_until_they_are_removed(fixture: &mut Bed) {
     let progress = Progress {
         job: 2,
         subscriber: 3,
@@ -82,12 +82,12 @@ async fn mailings_and_their_cursor_are_stored_until_they_are_removed(bed: &mut B
             Change::PutMailings(page, Box::new(mailings())),
             Change::PutMailingProgress(page, Box::new(progress.clone())),
         ];
-        bed.stores.state.commit(changes).await.unwrap();
+        fixture.stores.state.commit(changes).await.unwrap();
     }
     let removal = vec![Change::RemoveMailings(removed)];
-    bed.stores.state.commit(removal).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(removal).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     assert_eq!(state.mailings, [(kept, mailings())].into());
     assert_eq!(state.mailing_progress, [(kept, progress)].into());
 }

@@ -28,37 +28,37 @@ fn mark(what: Marked, from: u64, to: Option<u64>) -> Mark {
     }
 }
 
-async fn marks(bed: &Bed, since: Time) -> Vec<Mark> {
-    bed.stores.history.marks(since).await.unwrap()
+async fn marks(fixture: &Bed, since: Time) -> Vec<Mark> {
+    fixture.stores.history.marks(since).await.unwrap()
 }
 
-async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(bed: &mut Bed) {
+async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(fixture: &mut Bed) {
     let unjudged = Marked::Unjudged(samples::monitor_id(1));
     let other = Marked::Unjudged(samples::monitor_id(2));
     let short = Marked::Unjudged(samples::monitor_id(3));
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     for minute in 0..5 {
-        let mut some = vec![mark(Marked::Running, 0, Some(minute + 1))];
+        let mut batch = vec![mark(Marked::Running, 0, Some(minute + 1))];
         if minute == 1 {
-            some.push(mark(unjudged, 1, None));
-            some.push(mark(other, 1, None));
-            some.push(mark(short, 1, None));
+            batch.push(mark(unjudged, 1, None));
+            batch.push(mark(other, 1, None));
+            batch.push(mark(short, 1, None));
         }
-        history.mark(&some).await.unwrap();
-        history.mark(&some).await.unwrap();
+        history.mark(&batch).await.unwrap();
+        history.mark(&batch).await.unwrap();
     }
-    let over = [mark(unjudged, 1, Some(4)), mark(short, 1, Some(1))];
-    history.mark(&over).await.unwrap();
-    bed.reopen().await;
-    let kept = [
+    let ended = [mark(unjudged, 1, Some(4)), mark(short, 1, Some(1))];
+    history.mark(&ended).await.unwrap();
+    fixture.reopen().await;
+    let expected = [
         mark(Marked::Running, 0, Some(5)),
         mark(unjudged, 1, Some(4)),
         mark(other, 1, None),
     ];
-    assert_eq!(marks(bed, Time::EPOCH).await, kept);
+    assert_eq!(marks(fixture, Time::EPOCH).await, expected);
 }
 
-async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(bed: &mut Bed) {
+async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(fixture: &mut Bed) {
     let unjudged = |n| Marked::Unjudged(samples::monitor_id(n));
     let hours = |n: u64| n * 60;
     let all = [
@@ -68,40 +68,40 @@ async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(bed: &mut Be
         mark(unjudged(2), hours(1), Some(hours(9))),
         mark(unjudged(3), hours(1), None),
     ];
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     history.mark(&all).await.unwrap();
-    assert_eq!(marks(bed, at(hours(6))).await, all[2..]);
-    assert_eq!(marks(bed, at(hours(8))).await, all[3..]);
+    assert_eq!(marks(fixture, at(hours(6))).await, all[2..]);
+    assert_eq!(marks(fixture, at(hours(8))).await, all[3..]);
     history.drop_marks_before(at(hours(3))).await.unwrap();
-    bed.reopen().await;
-    assert_eq!(marks(bed, Time::EPOCH).await, all[1..]);
+    fixture.reopen().await;
+    assert_eq!(marks(fixture, Time::EPOCH).await, all[1..]);
 }
 
-async fn archiving_an_incident_stores_its_outages(bed: &mut Bed) {
+async fn archiving_an_incident_stores_its_outages(fixture: &mut Bed) {
     let incident = samples::incident(7, 1);
     let record = HistoryRecord::Incident(Box::new(incident.clone()));
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     history.record(vec![record.clone(), record]).await.unwrap();
-    bed.reopen().await;
+    fixture.reopen().await;
     let outage = Mark {
         what: Marked::Down(samples::monitor_id(7), incident.id),
         from: incident.started_at,
         to: incident.ended_at,
     };
-    assert_eq!(marks(bed, Time::EPOCH).await, [outage]);
+    assert_eq!(marks(fixture, Time::EPOCH).await, [outage]);
 }
 
 #[tokio::test]
 async fn outages_that_predate_marks_are_backfilled_at_startup() {
-    let mut bed = Bed::disk().await;
+    let mut fixture = Bed::disk().await;
     let incidents = (0..3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 1))));
-    let history = &bed.stores.history;
+    let history = &fixture.stores.history;
     history.record(incidents.collect()).await.unwrap();
-    let known = marks(&bed, Time::EPOCH).await;
+    let known = marks(&fixture, Time::EPOCH).await;
     assert_eq!(known.len(), 3);
-    // As a version without marks would have left it.
+    // Simulate a store written by a version without marks.
     history.drop_marks_before(Time::FAR_FUTURE).await.unwrap();
-    assert_eq!(marks(&bed, Time::EPOCH).await, []);
-    bed.reopen().await;
-    assert_eq!(marks(&bed, Time::EPOCH).await, known);
+    assert_eq!(marks(&fixture, Time::EPOCH).await, []);
+    fixture.reopen().await;
+    assert_eq!(marks(&fixture, Time::EPOCH).await, known);
 }

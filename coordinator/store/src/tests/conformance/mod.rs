@@ -7,7 +7,7 @@ mod pings;
 mod state;
 mod summaries;
 
-/// Each test on each engine.
+/// Runs each listed test against every backend.
 macro_rules! on_every_engine {
     ($($name:ident)*) => {
         mod memory {

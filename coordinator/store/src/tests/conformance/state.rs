@@ -27,17 +27,22 @@ on_every_engine! {
     an_open_incident_is_loaded_with_its_heartbeat
 }
 
-async fn a_new_store_is_empty_and_has_its_epoch(bed: &mut Bed) {
-    let state = bed.state().await;
+async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Bed) {
+    let state = fixture.state().await;
     assert_eq!(state.epoch, EPOCH);
     assert_eq!(state.commit, CommitNo(0));
     assert!(state.monitors.is_empty());
-    assert_eq!(bed.stores.history.last(), HistoryNo(0));
-    let replayed = bed.stores.history.replay(HistoryNo(0), 10).await.unwrap();
+    assert_eq!(fixture.stores.history.last(), HistoryNo(0));
+    let replayed = fixture
+        .stores
+        .history
+        .replay(HistoryNo(0), 10)
+        .await
+        .unwrap();
     assert!(replayed.is_empty());
 }
 
-async fn records_persist_until_removed(bed: &mut Bed) {
+async fn records_persist_until_removed(fixture: &mut Bed) {
     let incident = samples::incident(1, 10);
     let [revision, identity] = samples::maintenance_records();
     let puts = vec![
@@ -65,9 +70,9 @@ async fn records_persist_until_removed(bed: &mut Bed) {
         Change::SetRevision(12),
         Change::SetApplied(HistoryNo(0)),
     ];
-    bed.stores.state.commit(puts).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(puts).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     assert_eq!(state.monitors[&samples::monitor_id(1)], samples::monitor(1));
     assert_eq!(state.monitors[&samples::monitor_id(2)], samples::monitor(2));
     let durable = samples::durable(1, Some(incident.clone()));
@@ -111,9 +116,9 @@ async fn records_persist_until_removed(bed: &mut Bed) {
         Change::RemoveApiToken(api_token.id),
         Change::SetEpoch(Epoch::from_bytes([1; 16])),
     ];
-    bed.stores.state.commit(removals).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(removals).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     assert_eq!(state.monitors.len(), 1);
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
@@ -129,7 +134,7 @@ async fn records_persist_until_removed(bed: &mut Bed) {
     assert_eq!(state.epoch, Epoch::from_bytes([1; 16]));
 }
 
-async fn subscribers_are_stored_per_page_until_they_are_cleared(bed: &mut Bed) {
+async fn subscribers_are_stored_per_page_until_they_are_cleared(fixture: &mut Bed) {
     let now = samples::DAY_START;
     let mut subscribers = Subscribers::new();
     for (n, address) in (1..).zip(["a@example.com", "büro+x@bücher.example"]) {
@@ -145,17 +150,17 @@ async fn subscribers_are_stored_per_page_until_they_are_cleared(bed: &mut Bed) {
     for page in [first, second] {
         let changes = subscribers.clone().into_changes();
         let changes = changes.map(|it| Change::Subscriber(page, it)).collect();
-        bed.stores.state.commit(changes).await.unwrap();
+        fixture.stores.state.commit(changes).await.unwrap();
     }
     let removals = subscribers.clear().map(|it| Change::Subscriber(first, it));
     let removals = removals.collect();
-    bed.stores.state.commit(removals).await.unwrap();
-    bed.reopen().await;
-    let stored = Vec::from_iter(bed.state().await.subscribers);
+    fixture.stores.state.commit(removals).await.unwrap();
+    fixture.reopen().await;
+    let stored = Vec::from_iter(fixture.state().await.subscribers);
     assert_eq!(stored, [(second, subscribers)]);
 }
 
-async fn a_commit_is_atomic_and_its_last_write_wins(bed: &mut Bed) {
+async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Bed) {
     let mut second = samples::row(1);
     second.attempts = 99;
     let changes = vec![
@@ -164,40 +169,40 @@ async fn a_commit_is_atomic_and_its_last_write_wins(bed: &mut Bed) {
         Change::PutRow(Box::new(second.clone())),
         Change::RemoveRow(2),
     ];
-    bed.stores.state.commit(changes).await.unwrap();
-    bed.reopen().await;
-    let rows = bed.state().await.rows;
+    fixture.stores.state.commit(changes).await.unwrap();
+    fixture.reopen().await;
+    let rows = fixture.state().await.rows;
     let rows: Vec<_> = rows.into_values().collect();
     assert_eq!(rows, [second]);
-    assert_eq!(bed.stores.state.rows().await.unwrap(), rows);
+    assert_eq!(fixture.stores.state.rows().await.unwrap(), rows);
 }
 
-async fn an_email_count_is_removed_with_its_project(bed: &mut Bed) {
+async fn an_email_count_is_removed_with_its_project(fixture: &mut Bed) {
     let [kept, removed] = [1, 2].map(|n| ProjectId::from_bytes([n; 16]));
     let count = EmailCount {
         day: samples::DAY_START,
         sent: 7,
     };
     let puts = [kept, removed].map(|id| Change::PutEmailCount(id, count));
-    bed.stores.state.commit(puts.into()).await.unwrap();
+    fixture.stores.state.commit(puts.into()).await.unwrap();
     let removal = vec![Change::RemoveProject(removed)];
-    bed.stores.state.commit(removal).await.unwrap();
-    bed.reopen().await;
-    assert_eq!(bed.state().await.email_counts, [(kept, count)].into());
+    fixture.stores.state.commit(removal).await.unwrap();
+    fixture.reopen().await;
+    assert_eq!(fixture.state().await.email_counts, [(kept, count)].into());
 }
 
-async fn commits_are_numbered_over_reopens(bed: &mut Bed) {
+async fn commits_are_numbered_over_reopens(fixture: &mut Bed) {
     for expected in 1..=4 {
-        let no = bed.stores.state.commit(Vec::new()).await.unwrap();
+        let no = fixture.stores.state.commit(Vec::new()).await.unwrap();
         assert_eq!(no, CommitNo(expected));
-        bed.reopen().await;
-        assert_eq!(bed.state().await.commit, no);
+        fixture.reopen().await;
+        assert_eq!(fixture.state().await.commit, no);
     }
 }
 
-async fn concurrent_commits_are_all_stored(bed: &mut Bed) {
+async fn concurrent_commits_are_all_stored(fixture: &mut Bed) {
     let commit = |n| {
-        let state = bed.stores.state.clone();
+        let state = fixture.stores.state.clone();
         async move {
             state
                 .commit(vec![Change::PutRow(Box::new(samples::row(n)))])
@@ -209,57 +214,58 @@ async fn concurrent_commits_are_all_stored(bed: &mut Bed) {
         .unwrap();
     let distinct: BTreeSet<_> = numbers.into_iter().collect();
     assert_eq!(distinct, (1..=300).map(CommitNo).collect());
-    bed.reopen().await;
-    assert_eq!(bed.state().await.rows.len(), 300);
+    fixture.reopen().await;
+    assert_eq!(fixture.state().await.rows.len(), 300);
 }
 
-async fn a_large_record_grows_and_shrinks(bed: &mut Bed) {
+async fn a_large_record_grows_and_shrinks(fixture: &mut Bed) {
     for size in [10, 100_000, 40_000, 16 * 1024, 200_000, 5] {
         let incident = samples::incident(1, size);
         let put = Change::PutIncident(Box::new(incident.clone()));
-        bed.stores.state.commit(vec![put]).await.unwrap();
-        assert_eq!(bed.state().await.incidents[&incident.id], incident);
-        bed.reopen().await;
-        assert_eq!(bed.state().await.incidents[&incident.id], incident);
+        fixture.stores.state.commit(vec![put]).await.unwrap();
+        assert_eq!(fixture.state().await.incidents[&incident.id], incident);
+        fixture.reopen().await;
+        assert_eq!(fixture.state().await.incidents[&incident.id], incident);
     }
     let big = Change::PutIncident(Box::new(samples::incident(1, 100_000)));
-    bed.stores.state.commit(vec![big]).await.unwrap();
+    fixture.stores.state.commit(vec![big]).await.unwrap();
     let removal = Change::RemoveIncident(samples::incident_id(1));
-    bed.stores.state.commit(vec![removal]).await.unwrap();
-    bed.reopen().await;
-    assert!(bed.state().await.incidents.is_empty());
+    fixture.stores.state.commit(vec![removal]).await.unwrap();
+    fixture.reopen().await;
+    assert!(fixture.state().await.incidents.is_empty());
 }
 
-async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(bed: &mut Bed) {
+async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &mut Bed) {
     let first = samples::incident(1, 1);
     let durable = samples::durable(1, Some(first.clone()));
     let changes = vec![
         Change::PutDurable(samples::monitor_id(1), Box::new(durable)),
         Change::PutIncident(Box::new(first)),
     ];
-    bed.stores.state.commit(changes).await.unwrap();
+    fixture.stores.state.commit(changes).await.unwrap();
     let changed = samples::incident(1, 50);
     let change = Change::PutIncident(Box::new(changed.clone()));
-    bed.stores.state.commit(vec![change]).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(vec![change]).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     assert_eq!(
         state.durables[&samples::monitor_id(1)].incidents.open,
         Some(changed)
     );
 
     let removal = Change::RemoveIncident(samples::incident_id(1));
-    bed.stores.state.commit(vec![removal]).await.unwrap();
-    let error = bed.stores.state.load().await.unwrap_err();
+    fixture.stores.state.commit(vec![removal]).await.unwrap();
+    let error = fixture.stores.state.load().await.unwrap_err();
     assert!(matches!(error, StoreError::Unreadable { .. }), "{error}");
 }
 
-async fn heartbeat_records_persist_until_removed(bed: &mut Bed) {
-    let state = bed.state().await;
+async fn heartbeat_records_persist_until_removed(fixture: &mut Bed) {
+    let state = fixture.state().await;
     assert_eq!((state.pinged, state.alive, state.ping_key), (0, None, None));
-    // The marks speak of pings that are stored.
+    // The checkpoints must refer to stored pings.
     let pings = vec![samples::stored_ping(1, 77, 1)];
-    bed.stores
+    fixture
+        .stores
         .history
         .append_pings(pings, vec![])
         .await
@@ -277,9 +283,9 @@ async fn heartbeat_records_persist_until_removed(bed: &mut Bed) {
         Change::SetAlive(samples::DAY_START),
         Change::PutPingKey(samples::ping_key()),
     ];
-    bed.stores.state.commit(puts).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(puts).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     let (first, second) = (samples::monitor_id(1), samples::monitor_id(2));
     assert_eq!(state.heartbeats[&first], samples::heartbeat(1));
     assert_eq!(state.heartbeats[&second], samples::heartbeat(2));
@@ -293,9 +299,9 @@ async fn heartbeat_records_persist_until_removed(bed: &mut Bed) {
     assert_eq!(state.monitors.len(), 1);
 
     let removal = vec![Change::RemoveHeartbeat(first)];
-    bed.stores.state.commit(removal).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(removal).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     let left: Vec<_> = state.heartbeats.into_keys().collect();
     assert_eq!(left, [second]);
     let left: Vec<_> = state.heartbeat_durables.into_keys().collect();
@@ -303,10 +309,11 @@ async fn heartbeat_records_persist_until_removed(bed: &mut Bed) {
     assert_eq!(state.monitors.len(), 1, "a monitor is another thing");
 }
 
-async fn an_open_incident_is_loaded_with_its_heartbeat(bed: &mut Bed) {
-    // What decides on it is stored as of this ping.
+async fn an_open_incident_is_loaded_with_its_heartbeat(fixture: &mut Bed) {
+    // The heartbeat's durable state must not be ahead of the stored pings.
     let pings = vec![samples::stored_ping(1, 5, 1)];
-    bed.stores
+    fixture
+        .stores
         .history
         .append_pings(pings, vec![])
         .await
@@ -317,18 +324,18 @@ async fn an_open_incident_is_loaded_with_its_heartbeat(bed: &mut Bed) {
         Change::PutHeartbeatDurable(samples::monitor_id(1), Box::new(durable.clone())),
         Change::PutIncident(Box::new(first)),
     ];
-    bed.stores.state.commit(changes).await.unwrap();
+    fixture.stores.state.commit(changes).await.unwrap();
     let changed = samples::incident(1, 50);
     let change = Change::PutIncident(Box::new(changed.clone()));
-    bed.stores.state.commit(vec![change]).await.unwrap();
-    bed.reopen().await;
-    let state = bed.state().await;
+    fixture.stores.state.commit(vec![change]).await.unwrap();
+    fixture.reopen().await;
+    let state = fixture.state().await;
     let mut expected = durable;
     expected.incidents.open = Some(changed);
     assert_eq!(state.heartbeat_durables[&samples::monitor_id(1)], expected);
 
     let removal = Change::RemoveIncident(samples::incident_id(1));
-    bed.stores.state.commit(vec![removal]).await.unwrap();
-    let error = bed.stores.state.load().await.unwrap_err();
+    fixture.stores.state.commit(vec![removal]).await.unwrap();
+    let error = fixture.stores.state.load().await.unwrap_err();
     assert!(matches!(error, StoreError::Unreadable { .. }), "{error}");
 }

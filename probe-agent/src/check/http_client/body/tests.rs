@@ -32,11 +32,11 @@ fn encoded(encodings: &[&str]) -> HeaderMap {
     headers
 }
 
-/// Decodes what comes in pieces of `size` bytes.
+/// Decodes a body that arrives in chunks of `size` bytes.
 fn decode(encodings: &[&str], body: &[u8], size: usize) -> io::Result<Body> {
     let mut read = Body::new(&encoded(encodings), MAX).unwrap();
-    for piece in body.chunks(size) {
-        read.push(Bytes::copy_from_slice(piece))?;
+    for chunk in body.chunks(size) {
+        read.push(Bytes::copy_from_slice(chunk))?;
     }
     read.end()?;
     Ok(read)
@@ -117,8 +117,8 @@ fn unsupported_encodings_are_reported() {
         (&["gzip", "compress"], "compress"),
         (&["gzip,gzip,gzip,gzip"], "gzip,gzip,gzip,gzip"),
     ] {
-        let refused = Body::new(&encoded(encodings), MAX).unwrap_err();
-        assert_eq!(refused, UnknownEncoding(named.to_owned()));
+        let error = Body::new(&encoded(encodings), MAX).unwrap_err();
+        assert_eq!(error, UnknownEncoding(named.to_owned()));
     }
 }
 
@@ -141,11 +141,11 @@ fn a_decompression_bomb_stops_at_the_limit() {
 
 #[test]
 fn a_single_chunk_is_not_copied() {
-    let piece = Bytes::from_static(b"small");
+    let chunk = Bytes::from_static(b"small");
     let mut read = Body::new(&HeaderMap::new(), MAX).unwrap();
-    read.push(piece.clone()).unwrap();
+    read.push(chunk.clone()).unwrap();
     read.end().unwrap();
-    assert_eq!(read.into_bytes().as_ptr(), piece.as_ptr());
+    assert_eq!(read.into_bytes().as_ptr(), chunk.as_ptr());
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn set(cookies: &mut Cookies, at: &str, lines: &[&str]) {
     cookies.store(&url(at), &headers, NOW);
 }
 
-/// What goes to `to` after the page at `https://a.example/shop/cart` set these.
+/// The `Cookie` header sent to `to` after `https://a.example/shop/cart` set the cookies in `lines`.
 fn sent(lines: &[&str], to: &str) -> String {
     let mut cookies = Cookies::default();
     set(&mut cookies, "https://a.example/shop/cart", lines);
@@ -41,7 +41,7 @@ fn a_cookie_is_sent_only_to_its_origin() {
 
 #[test]
 fn a_cookie_is_sent_only_under_its_path() {
-    for (line, to, goes) in [
+    for (line, to, is_sent) in [
         ("a=1; path=/shop", "/shop", true),
         ("a=1; path=/shop", "/shop/x", true),
         ("a=1; path=/shop", "/shopping", false),
@@ -51,13 +51,13 @@ fn a_cookie_is_sent_only_under_its_path() {
         ("a=1; path=nonsense", "/shop/till", true),
     ] {
         let sent = sent(&[line], &format!("https://a.example{to}"));
-        assert_eq!(sent, if goes { "a=1" } else { "" }, "{line} {to}");
+        assert_eq!(sent, if is_sent { "a=1" } else { "" }, "{line} {to}");
     }
 }
 
 #[test]
 fn an_expired_cookie_is_removed() {
-    for (attributes, stays) in [
+    for (attributes, is_kept) in [
         ("; Max-Age=60", true),
         ("; Max-Age=0", false),
         ("; Max-Age=-1", false),
@@ -68,7 +68,7 @@ fn an_expired_cookie_is_removed() {
         ("; Expires=tomorrow", true),
     ] {
         let lines = ["a=1; Path=/", &format!("a=2; Path=/{attributes}")];
-        let expected = if stays { "a=2" } else { "" };
+        let expected = if is_kept { "a=2" } else { "" };
         assert_eq!(sent(&lines, "https://a.example/"), expected, "{attributes}");
     }
 }
@@ -77,7 +77,7 @@ fn an_expired_cookie_is_removed() {
 fn configured_cookies_take_precedence_over_stored_ones() {
     let mut cookies = Cookies::default();
     set(&mut cookies, "https://a.example/", &["a=2", "seen=1"]);
-    let header = |own: &[u8]| cookies.header(&url("https://a.example/"), Some(own));
+    let header = |configured: &[u8]| cookies.header(&url("https://a.example/"), Some(configured));
     assert_eq!(header(b"b=3; a=1").unwrap(), b"b=3; a=1; seen=1");
     assert_eq!(header(b"seen=0;a=1"), None);
 }

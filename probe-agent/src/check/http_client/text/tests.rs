@@ -54,10 +54,10 @@ fn a_body_is_decoded_with_its_declared_charset() {
             "ö",
         ),
         ("text/plain; charset=latin1", b"Caf\xe9", "Café"),
-        // A mark counts more than a header.
+        // A byte order mark overrides the header.
         ("text/plain; charset=latin1", b"\xef\xbb\xbf\xc3\xb6", "ö"),
         ("text/plain; charset=utf-8", b"\xff\xfeo\0k\0", "ok"),
-        // Nothing is named, or nothing that is known.
+        // The charset is missing or unknown.
         ("text/html", latin1, "Störung"),
         ("text/html; charset=none", "Störung".as_bytes(), "Störung"),
     ];
@@ -71,9 +71,9 @@ fn a_body_is_decoded_with_its_declared_charset() {
 fn mislabeled_utf_8_is_decoded_as_utf_8() {
     let headers = typed("text/html; charset=iso-8859-1");
     assert_eq!(decode(&headers, "Störung".as_bytes()), "Störung");
-    // Cut within a character, as a body at its bound may be.
+    // Truncated within a character, as can happen at the body size limit.
     assert!(decode(&headers, b"St\xc3\xb6rung \xc3").starts_with("Störung"));
-    // One broken byte, and no charset.
+    // One invalid byte, and no charset.
     assert!(decode(&typed(""), b"St\xc3\xb6rung \xf6!").starts_with("Störung"));
 }
 
@@ -94,20 +94,20 @@ fn normalized_utf_8_is_not_copied() {
 
 #[test]
 fn body_and_expected_text_are_both_normalized() {
-    let apart = "Sto\u{308}rung";
-    assert_eq!(decode(&typed(""), apart.as_bytes()), "Störung");
+    let decomposed = "Sto\u{308}rung";
+    assert_eq!(decode(&typed(""), decomposed.as_bytes()), "Störung");
     let spec = |http| {
         let kind = support::spec("http://a.example/", http).kind;
         kind.http().unwrap().clone()
     };
-    let sought = spec(HttpDraft {
-        contains: list(&[apart]),
-        not_contains: list(&[apart]),
-        matches: list(&[&format!("^{apart}$")]),
-        json: list(&[&format!("$.a == \"{apart}\"")]),
+    let original = spec(HttpDraft {
+        contains: list(&[decomposed]),
+        not_contains: list(&[decomposed]),
+        matches: list(&[&format!("^{decomposed}$")]),
+        json: list(&[&format!("$.a == \"{decomposed}\"")]),
         ..HttpDraft::default()
     });
-    let composed = composed_spec(&sought);
+    let composed = composed_spec(&original);
     assert_eq!(composed.contains, ["Störung"]);
     assert_eq!(composed.not_contains, ["Störung"]);
     assert!(composed.matches[0].is_match("Störung"));

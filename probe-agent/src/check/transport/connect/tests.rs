@@ -13,25 +13,25 @@ fn local(listener: &TcpListener) -> SocketAddr {
     listener.local_addr().unwrap()
 }
 
-/// A port that nobody else gets, and on which nobody listens.
+/// Reserves a port without listening on it.
 fn closed_port() -> (TcpSocket, SocketAddr) {
-    let taken = TcpSocket::new_v4().unwrap();
-    taken.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = taken.local_addr().unwrap();
-    (taken, address)
+    let reserved = TcpSocket::new_v4().unwrap();
+    reserved.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let address = reserved.local_addr().unwrap();
+    (reserved, address)
 }
 
 #[tokio::test]
 async fn the_next_address_is_tried_immediately_after_a_failure() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (_taken, closed) = closed_port();
+    let (_reserved, closed) = closed_port();
     let (_, address) = race(closed, [local(&listener)].into(), open).await.unwrap();
     assert_eq!(address, local(&listener));
 }
 
 #[tokio::test]
 async fn the_first_failure_is_reported_when_every_address_fails() {
-    let ((_taken, first), (_also, second)) = (closed_port(), closed_port());
+    let ((_reserved, first), (_also_reserved, second)) = (closed_port(), closed_port());
     let failure = race(first, [second].into(), open).await.unwrap_err();
     let text = format!("{first} refused the connection");
     assert_eq!(failure, Failure::down(ReasonCode::TcpRefused, text));

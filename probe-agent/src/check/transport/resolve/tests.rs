@@ -14,9 +14,9 @@ use crate::check::Checker;
 use crate::check::tests::support;
 use crate::probe::Probe;
 
-/// What the name server says to a question.
+/// The name server's reaction to a query.
 enum Says {
-    /// These addresses, of the question's family.
+    /// Those of the addresses that are in the queried family.
     Addresses(Vec<IpAddr>),
     /// A response code: 2 SERVFAIL, 3 NXDOMAIN, 5 REFUSED.
     Code(u8),
@@ -28,34 +28,35 @@ enum Says {
 const A: u16 = 1;
 const NS: u16 = 2;
 
-/// How long one question waits where the server answers: the server's thread may not run for a
-/// while.
+/// The query timeout if the server responds. It is generous because the server's thread may not be
+/// scheduled for a while.
 const ANSWERED: Duration = Duration::from_secs(5);
-/// How long it waits where silence is what is tested.
+/// The query timeout in tests of unresponsive servers.
 const SILENT: Duration = Duration::from_millis(300);
 
-/// What asks a name server; `say` is given the question's name, without dots, and type.
-fn name_server(say: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
-    resolver_of(server(say), ANSWERED)
+/// A resolver with a scripted name server. The script receives the queried name, without dots, and
+/// the record type.
+fn name_server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
+    resolver_of(server(script), ANSWERED)
 }
 
-/// What asks a name server that is silent where `say` says nothing.
-fn silent_server(say: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
-    resolver_of(server(say), SILENT)
+/// Like `name_server`, but with a short query timeout, for scripts that drop queries.
+fn silent_server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
+    resolver_of(server(script), SILENT)
 }
 
-fn server(say: impl Fn(&str, u16) -> Says + Send + 'static) -> SocketAddr {
+fn server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap();
-    serve(socket, say);
+    serve(socket, script);
     address
 }
 
-fn serve(socket: UdpSocket, say: impl Fn(&str, u16) -> Says + Send + 'static) {
+fn serve(socket: UdpSocket, script: impl Fn(&str, u16) -> Says + Send + 'static) {
     std::thread::spawn(move || {
         let mut buffer = [0; 1500];
         while let Ok((length, from)) = socket.recv_from(&mut buffer) {
-            if let Some(response) = respond(&buffer[..length], &say) {
+            if let Some(response) = respond(&buffer[..length], &script) {
                 let _ = socket.send_to(&response, from);
             }
         }
@@ -63,32 +64,33 @@ fn serve(socket: UdpSocket, say: impl Fn(&str, u16) -> Says + Send + 'static) {
 }
 
 pub(in crate::check) fn resolver_of(address: SocketAddr, question: Duration) -> Resolver {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let conf = format!("nameserver {}\n", address.ip());
     let source = Source {
-        // The folder goes at the end of this function.
+        // Never reload: the directory is deleted when this function returns.
         poll_interval: Duration::MAX,
-        ..source(folder.path(), &conf, address.port(), question)
+        ..source(directory.path(), &conf, address.port(), question)
     };
     Resolver::of(source, question)
 }
 
-/// Reads files of this folder, of which one is written.
-fn source(folder: &Path, resolv_conf: &str, port: u16, question: Duration) -> Source {
-    let path = folder.join("resolv.conf");
+/// Writes `resolv.conf` to the directory and returns a source that reads its files from there.
+fn source(directory: &Path, resolv_conf: &str, port: u16, query_timeout: Duration) -> Source {
+    let path = directory.join("resolv.conf");
     fs::write(&path, resolv_conf).unwrap();
     Source {
         resolv_conf: path,
-        hosts: folder.join("hosts"),
+        hosts: directory.join("hosts"),
         port,
-        query_timeout: question,
+        query_timeout: query_timeout,
         retries: 0,
         next_server: SILENT,
         poll_interval: Duration::ZERO,
     }
 }
 
-/// Name servers on one port of several addresses of this machine, as a file names them.
+/// Binds the same port on `N` loopback addresses. Returns the sockets, a `resolv.conf` that lists
+/// them, and the port.
 fn servers<const N: usize>() -> ([UdpSocket; N], String, u16) {
     loop {
         let first = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -277,9 +279,9 @@ async fn an_unresponsive_resolver_is_the_agents_fault() {
         ours(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::AgentResolver
     );
-    // Kept, so that nobody else gets its port, and never read.
-    let mute = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let closed = mute.local_addr().unwrap();
+    // This socket reserves the port and is never read.
+    let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let closed = silent.local_addr().unwrap();
     assert_eq!(
         ours(resolve(&resolver_of(closed, SILENT), IpFamily::Any).await),
         ReasonCode::AgentResolver
@@ -302,9 +304,9 @@ async fn a_resolver_that_waits_for_the_targets_servers_is_alive() {
 #[tokio::test]
 async fn the_check_timeout_applies_to_resolution() {
     let resolver = silent_server(|_, _| Says::Nothing);
-    let within = Duration::from_millis(100);
+    let timeout = Duration::from_millis(100);
     let found = resolver
-        .resolve("api.example.com", IpFamily::Any, within)
+        .resolve("api.example.com", IpFamily::Any, timeout)
         .await;
     assert_eq!(
         ours(found.map_err(|failure| failure.outcome)),
@@ -315,18 +317,18 @@ async fn the_check_timeout_applies_to_resolution() {
 #[tokio::test(start_paused = true)]
 async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
     // Never read.
-    let mute = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let port = mute.local_addr().unwrap().port();
-    let folder = tempfile::tempdir().unwrap();
-    let usual = Source::default();
+    let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let port = silent.local_addr().unwrap().port();
+    let directory = tempfile::tempdir().unwrap();
+    let defaults = Source::default();
     let source = Source {
-        retries: usual.retries,
-        next_server: usual.next_server,
+        retries: defaults.retries,
+        next_server: defaults.next_server,
         ..source(
-            folder.path(),
+            directory.path(),
             "nameserver 127.0.0.1\n",
             port,
-            usual.query_timeout,
+            defaults.query_timeout,
         )
     };
     let checker = Checker {
@@ -336,7 +338,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
     let spec = support::spec("http://api.example.com/", HttpDraft::default());
     for millis in [100, 1000, 3000, 5000, 10_000, 30_000] {
         let timeout = Duration::from_millis(millis);
-        let begun = clock::by_timers();
+        let started = clock::by_timers();
         let checked = checker.check(&spec, timeout).await;
         let (code, text) = support::ours(&checked);
         assert_eq!(code, ReasonCode::AgentResolver, "{timeout:?}");
@@ -344,7 +346,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
             text, "the agent's DNS resolver did not respond",
             "{timeout:?}"
         );
-        let took = clock::by_timers() - begun;
+        let took = clock::by_timers() - started;
         assert!(took < timeout - timeout / 20, "{took:?} of {timeout:?}");
     }
 }
@@ -365,13 +367,13 @@ async fn localhost_resolves_to_loopback_regardless_of_dns() {
 
 #[tokio::test]
 async fn many_names_are_resolved_concurrently() {
-    // As many as surely wait in the server's socket when it is not scheduled for a while.
+    // Few enough queries to fit in the server's socket buffer while its thread is not scheduled.
     let resolver = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
-    let asked = (0..100).map(|n| {
+    let lookups = (0..100).map(|n| {
         let (resolver, host) = (&resolver, format!("host-{n}.example.com"));
         async move { resolver.resolve(&host, IpFamily::V4, WITHIN).await }
     });
-    for found in futures_util::future::join_all(asked).await {
+    for found in futures_util::future::join_all(lookups).await {
         assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
     }
 }
@@ -379,22 +381,22 @@ async fn many_names_are_resolved_concurrently() {
 #[tokio::test]
 async fn only_the_first_name_server_is_queried_while_it_responds() {
     let ([first, second], conf, port) = servers();
-    let asked = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&asked);
+    let queries = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&queries);
     serve(first, |_, _| Says::Code(3));
     serve(second, move |_, _| {
         counted.fetch_add(1, Ordering::Relaxed);
         Says::Addresses(vec![ip("192.0.2.2")])
     });
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let source = Source {
         next_server: ANSWERED,
-        ..source(folder.path(), &conf, port, ANSWERED)
+        ..source(directory.path(), &conf, port, ANSWERED)
     };
     let resolver = Resolver::of(source, ANSWERED);
     let found = resolve(&resolver, IpFamily::Any).await;
     assert_eq!(down(found), ReasonCode::DnsNxdomain);
-    assert_eq!(asked.load(Ordering::Relaxed), 0);
+    assert_eq!(queries.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test]
@@ -403,8 +405,8 @@ async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
         let ([first, second], conf, port) = servers();
         serve(first, move |_, _| says());
         serve(second, |_, _| Says::Addresses(vec![ip("192.0.2.2")]));
-        let folder = tempfile::tempdir().unwrap();
-        let source = source(folder.path(), &conf, port, ANSWERED);
+        let directory = tempfile::tempdir().unwrap();
+        let source = source(directory.path(), &conf, port, ANSWERED);
         let found = resolve(&Resolver::of(source, SILENT), IpFamily::V4).await;
         assert_eq!(found.unwrap(), [ip("192.0.2.2")]);
     }
@@ -418,16 +420,16 @@ async fn a_negative_answer_does_not_override_an_earlier_pending_server() {
         Says::Addresses(vec![ip("192.0.2.1")])
     });
     serve(second, |_, _| Says::Code(3));
-    let folder = tempfile::tempdir().unwrap();
-    let source = source(folder.path(), &conf, port, ANSWERED);
+    let directory = tempfile::tempdir().unwrap();
+    let source = source(directory.path(), &conf, port, ANSWERED);
     let found = resolve(&Resolver::of(source, SILENT), IpFamily::V4).await;
     assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
 }
 
 #[tokio::test]
 async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families() {
-    // A company's domain that answers whatever is asked below it.
-    let say = |name: &str, kind: u16| match (name, kind) {
+    // A corporate search domain with a wildcard record.
+    let script = |name: &str, kind: u16| match (name, kind) {
         ("apiexamplecom", A) => Says::Addresses(vec![ip("192.0.2.1")]),
         ("apiexamplecom", _) => Says::Code(3),
         (name, _) if name.ends_with("corptest") => {
@@ -436,19 +438,19 @@ async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families(
         _ => Says::Code(3),
     };
     let ([socket], conf, port) = servers();
-    serve(socket, say);
-    let folder = tempfile::tempdir().unwrap();
+    serve(socket, script);
+    let directory = tempfile::tempdir().unwrap();
     let conf = format!("{conf}search corp.test\n");
-    let resolver = Resolver::of(source(folder.path(), &conf, port, ANSWERED), ANSWERED);
+    let resolver = Resolver::of(source(directory.path(), &conf, port, ANSWERED), ANSWERED);
     let found = resolve(&resolver, IpFamily::Any).await;
     assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
     for host in ["intranet", "wiki.team"] {
         let found = resolver.resolve(host, IpFamily::V4, WITHIN).await.unwrap();
         assert_eq!(found, [ip("198.51.100.9")], "{host}");
     }
-    let whole = resolver.resolve("wiki.team.", IpFamily::V4, WITHIN).await;
+    let absolute = resolver.resolve("wiki.team.", IpFamily::V4, WITHIN).await;
     assert_eq!(
-        down(whole.map_err(|failure| failure.outcome)),
+        down(absolute.map_err(|failure| failure.outcome)),
         ReasonCode::DnsNxdomain
     );
 }
@@ -458,8 +460,8 @@ async fn changed_files_are_reloaded() {
     let ([first, second], conf, port) = servers();
     serve(first, |_, _| Says::Addresses(vec![ip("192.0.2.1")]));
     serve(second, |_, _| Says::Addresses(vec![ip("192.0.2.2")]));
-    let folder = tempfile::tempdir().unwrap();
-    let source = source(folder.path(), &conf, port, ANSWERED);
+    let directory = tempfile::tempdir().unwrap();
+    let source = source(directory.path(), &conf, port, ANSWERED);
     let (resolv_conf, hosts) = (source.resolv_conf.clone(), source.hosts.clone());
     let resolver = Resolver::of(source, ANSWERED);
     let found = async || resolve(&resolver, IpFamily::V4).await.unwrap();
@@ -474,8 +476,8 @@ async fn changed_files_are_reloaded() {
 
 #[tokio::test]
 async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
-    let folder = tempfile::tempdir().unwrap();
-    let source = source(folder.path(), "", 0, ANSWERED);
+    let directory = tempfile::tempdir().unwrap();
+    let source = source(directory.path(), "", 0, ANSWERED);
     fs::write(
         &source.hosts,
         "127.0.0.1 localhost\n127.0.0.5 own.localhost\n",
@@ -486,8 +488,8 @@ async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
     let both = [ip("127.0.0.1"), ip("::1")];
     assert_eq!(found("localhost").await.unwrap(), both);
     assert_eq!(found("own.localhost").await.unwrap(), [ip("127.0.0.5")]);
-    let nobody = found("api.example.com").await.unwrap_err();
-    assert_eq!(ours(Err(nobody.outcome)), ReasonCode::AgentResolver);
+    let failure = found("api.example.com").await.unwrap_err();
+    assert_eq!(ours(Err(failure.outcome)), ReasonCode::AgentResolver);
 }
 
 const TARGET: &str = "192.0.2.1";
@@ -525,33 +527,43 @@ async fn a_failing_search_domain_does_not_end_the_search() {
     ];
     for fail in failures {
         for (host, name) in [("api.example", "apiexample"), ("api", "apitwotest")] {
-            let say = move |asked: &str| match asked == name {
+            let script = move |queried: &str| match queried == name {
                 true => address(TARGET),
                 false => fail(),
             };
-            assert_eq!(search(host, 5, say).await.unwrap(), [ip(TARGET)], "{host}");
+            assert_eq!(
+                search(host, 5, script).await.unwrap(),
+                [ip(TARGET)],
+                "{host}"
+            );
         }
     }
 }
 
 #[tokio::test]
 async fn an_unresponsive_search_domain_leaves_time_for_the_literal_name() {
-    let say = |name: &str| match name {
+    let script = |name: &str| match name {
         "apiexample" => address(TARGET),
         _ => Says::Nothing,
     };
-    assert_eq!(search("api.example", 5, say).await.unwrap(), [ip(TARGET)]);
+    assert_eq!(
+        search("api.example", 5, script).await.unwrap(),
+        [ip(TARGET)]
+    );
 }
 
 #[tokio::test]
 async fn the_literal_name_is_next_after_a_refusal_but_not_after_servfail() {
     for (code, expected) in [(5, TARGET), (4, TARGET), (2, WILDCARD)] {
-        let say = move |name: &str| match name {
+        let script = move |name: &str| match name {
             "apiexample" => address(TARGET),
             "apiexampletwotest" => address(WILDCARD),
             _ => Says::Code(code),
         };
-        assert_eq!(search("api.example", 5, say).await.unwrap(), [ip(expected)]);
+        assert_eq!(
+            search("api.example", 5, script).await.unwrap(),
+            [ip(expected)]
+        );
     }
 }
 
@@ -564,25 +576,25 @@ async fn a_dotted_name_that_is_queried_first_ends_the_search_only_if_it_exists()
     let failure = search("api.example", 1, exists).await.unwrap_err();
     assert_eq!(text(&failure), "api.example has no address");
     for code in [2, 5] {
-        let say = move |name: &str| match name {
+        let script = move |name: &str| match name {
             "dbprodonetest" => address(TARGET),
             _ => Says::Code(code),
         };
-        assert_eq!(search("db.prod", 1, say).await.unwrap(), [ip(TARGET)]);
+        assert_eq!(search("db.prod", 1, script).await.unwrap(), [ip(TARGET)]);
     }
 }
 
 #[tokio::test]
 async fn a_failed_search_reports_the_name_that_was_meant() {
-    let say = |name: &str| match name {
+    let script = |name: &str| match name {
         "apiexample" | "api" | "apionetest" => Says::Code(3),
         "apiexampleonetest" => Says::Addresses(Vec::new()),
         _ => Says::Code(2),
     };
-    let dotted = search("api.example", 5, say).await.unwrap_err();
+    let dotted = search("api.example", 5, script).await.unwrap_err();
     assert_eq!(text(&dotted), "api.example does not exist");
     assert!(dotted.hint.contains("domain two.test failed"), "{dotted:?}");
-    let short = search("api", 5, say).await.unwrap_err();
+    let short = search("api", 5, script).await.unwrap_err();
     assert_eq!(
         text(&short),
         "api.two.test cannot be resolved: the DNS resolver returned SERVFAIL"
@@ -591,11 +603,11 @@ async fn a_failed_search_reports_the_name_that_was_meant() {
 
 #[tokio::test]
 async fn the_target_of_a_dangling_cname_is_named() {
-    let say = |name: &str| match name {
+    let script = |name: &str| match name {
         "apiexample" => Says::Alias(b"\x04gone\x04test\0"),
         _ => Says::Code(3),
     };
-    let failure = search("api.example", 1, say).await.unwrap_err();
+    let failure = search("api.example", 1, script).await.unwrap_err();
     assert_eq!(
         text(&failure),
         "api.example is a CNAME to gone.test, which does not exist"
@@ -637,10 +649,10 @@ async fn a_public_lookup_ignores_the_hosts_file_the_search_list_and_private_addr
         "mixedexample" => Says::Addresses(vec![ip("10.0.0.7"), ip("1.1.1.1")]),
         _ => Says::Code(3),
     });
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("hosts"), "1.1.1.1 listed.example\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("hosts"), "1.1.1.1 listed.example\n").unwrap();
     let conf = "nameserver 127.0.0.1\nsearch corp.example\n";
-    let source = source(folder.path(), conf, address.port(), ANSWERED);
+    let source = source(directory.path(), conf, address.port(), ANSWERED);
     let resolver = Resolver::of(source, ANSWERED);
     for host in ["api.prod", "listed.example"] {
         let found = resolver.resolve(host, IpFamily::V4, WITHIN).await;

@@ -36,7 +36,7 @@ fn pem(label: &str) -> String {
 fn fields(moved: Option<MovedSecrets>) -> Vec<String> {
     let problems = moved.map_or_else(Problems::none, |moved| moved.problems());
     let problems = problems.as_slice().iter();
-    problems.map(|one| one.field.clone()).collect()
+    problems.map(|problem| problem.field.clone()).collect()
 }
 
 /// The fields whose secrets move when the whole specification is submitted with this change.
@@ -56,16 +56,16 @@ fn moved(edit: impl Fn(&mut v1::HttpSpec)) -> Vec<String> {
 }
 
 /// The fields whose secrets move in a partial update.
-fn moved_by_update(stored: &MonitorSpec, given: WireKind, mask: &[&str]) -> Vec<String> {
-    let given = v1::Monitor {
-        spec: Some(spec(given)),
+fn moved_by_update(stored: &MonitorSpec, requested: WireKind, mask: &[&str]) -> Vec<String> {
+    let requested = v1::Monitor {
+        spec: Some(spec(requested)),
         ..v1::Monitor::default()
     };
     let mask: Vec<String> = mask.iter().map(|path| format!("spec.{path}")).collect();
-    let draft = edited(stored, &given, &mask).unwrap();
+    let draft = edited(stored, &requested, &mask).unwrap();
     fields(moved_secrets(
         stored,
-        &edited_masked(stored, &given, &mask),
+        &edited_masked(stored, &requested, &mask),
         &draft,
     ))
 }

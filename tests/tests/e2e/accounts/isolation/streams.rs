@@ -9,7 +9,7 @@ use super::INTRUDER;
 use super::fixture::{Fixture, text};
 use super::grpc::Client;
 
-/// Each stream is read up to an event of the intruder's own, which happens after the victim's.
+/// Each stream is read up to an event in the intruder's project, which follows the victim's events.
 pub(super) fn show_only_the_own_project(up: &Up, fixture: &Fixture) {
     let intruder = &fixture.intruder;
     let client = Client::connect(up, intruder.token());
@@ -23,7 +23,7 @@ pub(super) fn show_only_the_own_project(up: &Up, fixture: &Fixture) {
         (grpc.unwrap(), rest)
     });
 
-    // Only changes in the own project may advance the live stream.
+    // Only changes in the caller's project may advance the live stream.
     let monitor = fixture.expand("/monitors/$own_monitor");
     intruder.delete(&monitor).data(200);
     let mark = live_mark(up, fixture);

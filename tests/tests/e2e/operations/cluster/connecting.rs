@@ -15,7 +15,7 @@ use vigilmon_tests::{ports, wait};
 use super::{Scene, curl, says};
 use crate::scene::SOON;
 
-/// Fails unless a coordinator in this folder ends with this code, says all this, and no password.
+/// Asserts that a coordinator in `folder` exits with `code`, and logs all `parts` but no password.
 #[track_caller]
 pub(super) fn refused(folder: &Path, arguments: &[&str], code: i32, parts: &[&str]) {
     let mut process = launch_in(folder, &Options::coordinator().args(arguments));
@@ -37,14 +37,14 @@ fn a_permanent_error_aborts_startup_with_the_fix() {
     let fails = |url: &str, remedy: &str| refused(folder.path(), &["--store", url], 1, &[remedy]);
     let good = url("hunter2", "postgres");
 
-    for (wrong, part) in [
+    for (invalid_url, part) in [
         (good.replacen("postgres", "mysql", 1), "postgres://"),
         (format!("{good}?pool=5"), "`pool`"),
     ] {
-        refused(folder.path(), &["--store", &wrong], 2, &[part]);
+        refused(folder.path(), &["--store", &invalid_url], 2, &[part]);
         refused(
             folder.path(),
-            &["--store", &wrong, "--check-config"],
+            &["--store", &invalid_url, "--check-config"],
             2,
             &[part],
         );
@@ -90,20 +90,20 @@ fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
             .any(|file| folder.path().join("data").join(file).exists())
     );
 
-    let stranger = Up::start(&Options::coordinator());
-    for strange in files.map(Some).into_iter().chain([None]) {
+    let other = Up::start(&Options::coordinator());
+    for foreign_file in files.map(Some).into_iter().chain([None]) {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("data");
         fs::create_dir(&data).unwrap();
         for file in files {
-            let from = if strange == Some(file) {
-                stranger.data()
+            let from = if foreign_file == Some(file) {
+                other.data()
             } else {
                 cluster.keys()
             };
             fs::copy(from.join(file), data.join(file)).unwrap();
         }
-        match strange {
+        match foreign_file {
             Some(_) => refused(folder.path(), &["--store", &url], 1, &files),
             None => Up::start_in(folder, &Options::coordinator().args(&["--store", &url])).stop(),
         }
@@ -127,11 +127,11 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
             Options::coordinator().args(&["--store-file", &file, "--keys", &keys, "--http", &http]);
         (launch_in(folder.path(), &options), http, folder)
     });
-    let mut all_say = |what: &str| {
+    let mut all_say = |expected: &str| {
         for (process, http, _) in &mut nodes {
-            wait::until_a_command_says(what, SOON, || {
+            wait::until_a_command_says(expected, SOON, || {
                 process.must_run();
-                curl(&[&format!("http://{http}/health/ready")]).contains(what)
+                curl(&[&format!("http://{http}/health/ready")]).contains(expected)
             });
         }
     };
@@ -304,9 +304,9 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
 fn transaction_pooling_is_supported() {
     let postgres = Postgres::start();
     let (_pooler, url) = postgres.start_pooler();
-    let mut scene = Scene::around(Cluster::start(&url, 2));
-    scene.site.behave(Behaviour::status(503));
-    scene.cluster.nodes[0].stop();
-    scene.end_outage(1);
-    scene.no_result_is_missing(1);
+    let mut fixture = Scene::around(Cluster::start(&url, 2));
+    fixture.site.behave(Behaviour::status(503));
+    fixture.cluster.nodes[0].stop();
+    fixture.end_outage(1);
+    fixture.no_result_is_missing(1);
 }

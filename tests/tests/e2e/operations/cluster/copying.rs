@@ -19,32 +19,32 @@ use crate::scene::{SOON, Scene};
 
 const PAGE: &str = "operations/high-availability.md";
 
-/// The digest that a copy printed of both its sides.
+/// The digest in the output of `copy`. Source and target must have the same one.
 #[track_caller]
-fn digest(said: &str) -> &str {
-    let digests: Vec<&str> = said
+fn digest(output: &str) -> &str {
+    let digests: Vec<&str> = output
         .lines()
         .filter_map(|line| line.strip_prefix("  digest "))
         .collect();
     assert!(
         matches!(digests[..], [source, target] if source == target),
-        "{said}"
+        "{output}"
     );
     digests[0]
 }
 
 #[test]
 fn the_documented_migration_to_three_coordinators_and_back_works() {
-    let (mut scene, site) = (Scene::start(), Target::start());
-    scene.watch("site", &site.url(), &annotations::FLAGS);
+    let (mut fixture, site) = (Scene::start(), Target::start());
+    fixture.watch("site", &site.url(), &annotations::FLAGS);
     fail_in_two_regions(&site);
-    let opened = scene.wait_for("incident.opened", "site");
-    compared_incident(&scene.cli, "site");
+    let opened = fixture.wait_for("incident.opened", "site");
+    compared_incident(&fixture.cli, "site");
     site.behave(Behaviour::well());
-    scene.wait_for("incident.resolved", "site");
-    scene.cli.ok(&["monitor", "pause", "site"]);
-    scene.let_slots_pass(3);
-    scene.cli.ok(&["monitor", "remove", "witness"]);
+    fixture.wait_for("incident.resolved", "site");
+    fixture.cli.ok(&["monitor", "pause", "site"]);
+    fixture.let_slots_pass(3);
+    fixture.cli.ok(&["monitor", "remove", "witness"]);
     let past = |cli: &Cli| {
         [
             cli.ok(&["incident", "why", opened.incident()]),
@@ -52,13 +52,13 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
             cli.ok(&["export"]),
         ]
     };
-    // Links in answers are those of the manual's public URL.
-    scene.up.stop();
+    // Output contains links, so use the documented public URL throughout.
+    fixture.up.stop();
     let public = Options::coordinator().args(&["--public-url", "https://vigilmon.example.com"]);
-    scene.up.start_again(&public);
-    let before = past(&scene.cli);
+    fixture.up.start_again(&public);
+    let before = past(&fixture.cli);
     says(&before[0], &["Region comparison", "Description", "Runbook"]);
-    scene.up.stop();
+    fixture.up.stop();
 
     let (postgres, reader, back) = (
         Postgres::start(),
@@ -66,7 +66,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
         tempfile::tempdir().unwrap(),
     );
     postgres.sql(&docs::blocks(PAGE, "sql")[0]);
-    let [copy_in, keys, start, look, copy_out] = &docs::blocks(PAGE, "sh")[..] else {
+    let [copy_in, keys, start, inspect, copy_out] = &docs::blocks(PAGE, "sh")[..] else {
         panic!("other blocks than expected");
     };
     let here = |block: &str, data: &Path| {
@@ -80,7 +80,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
             .replace("/etc/vigilmon", &reader.folder().to_string_lossy())
     };
     let folders = [
-        scene.up.data(),
+        fixture.up.data(),
         reader.folder().join("b"),
         reader.folder().join("c"),
     ];
@@ -102,7 +102,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
     });
     for data in &folders {
         says(
-            &reader.types(&here(look, data)),
+            &reader.types(&here(inspect, data)),
             &["leader", "standby", "cluster"],
         );
         assert_eq!(
@@ -152,7 +152,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         &["vigilmon-coordinator copy"],
     );
 
-    // As a copy leaves it that was cut off at its very end.
+    // Simulates a copy that was interrupted just before it completed.
     copy(&others, &url, &others, 0);
     says(&copy(&data, &url, &data, 1), &["is not empty"]);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
@@ -166,7 +166,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         &["secret.key, ca.pem or ca.key is missing"],
     );
 
-    let there = copy(&data, &url, &data, 0);
+    let first_copy = copy(&data, &url, &data, 0);
     refused(up.folder(), &[], 1, &["start with --store"]);
     refused(
         up.folder(),
@@ -179,7 +179,7 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         &copy(&url, "new", &others, 1),
         &["does not contain the keys"],
     );
-    assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&there));
+    assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&first_copy));
     refused(
         up.folder(),
         &["--store", &url],

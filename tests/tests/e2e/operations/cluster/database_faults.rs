@@ -24,50 +24,50 @@ pub(super) fn pair() -> (Postgres, Postgres, Scene) {
         standby.port(),
         primary.port()
     );
-    let scene = Scene::around(Cluster::start(&url, 3));
-    (primary, standby, scene)
+    let fixture = Scene::around(Cluster::start(&url, 3));
+    (primary, standby, fixture)
 }
 
 #[test]
 fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
-    let (mut primary, standby, scene) = pair();
+    let (mut primary, standby, fixture) = pair();
     primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()");
     wait::until_a_command_says("it is synchronous", SOON, || {
         primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync"
     });
 
-    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
-        scene.calm.wait_for_hits(&REGIONS, 2, SOON);
-        scene.site.behave(Behaviour::status(503));
+    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
+        fixture.calm.wait_for_hits(&REGIONS, 2, SOON);
+        fixture.site.behave(Behaviour::status(503));
         primary.crash();
         standby.sql("SELECT pg_promote()");
-        scene.end_outage(1);
+        fixture.end_outage(1);
     });
 
-    scene.no_result_is_missing(0);
-    scene.no_ping_is_missing(0, &pings);
+    fixture.no_result_is_missing(0);
+    fixture.no_ping_is_missing(0, &pings);
     assert_eq!(standby.sql(EPOCHS), "0");
 }
 
 #[test]
 fn agents_resend_results_that_an_asynchronous_standby_lacks() {
-    let (mut primary, mut standby, scene) = pair();
+    let (mut primary, mut standby, fixture) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
     wait::until_a_command_says("it has the monitors", SOON, || {
         standby.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
     });
     standby.stop();
-    scene.calm.wait_for_hits(&REGIONS, 4, SOON);
-    scene.no_result_is_missing(0);
+    fixture.calm.wait_for_hits(&REGIONS, 4, SOON);
+    fixture.no_result_is_missing(0);
 
     primary.crash();
     standby.start_again();
     standby.sql("SELECT pg_promote()");
 
     wait::until_a_command_says("the loss is noticed", SOON, || standby.sql(EPOCHS) == "1");
-    scene.site.behave(Behaviour::status(503));
-    scene.end_outage(1);
-    scene.no_result_is_missing(0);
+    fixture.site.behave(Behaviour::status(503));
+    fixture.end_outage(1);
+    fixture.no_result_is_missing(0);
 }
 
 #[test]
@@ -106,19 +106,19 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
 #[test]
 fn a_one_minute_database_outage_causes_no_exit_and_no_false_alert() {
     let mut postgres = Postgres::start();
-    let mut scene = Scene::around(Cluster::start(&postgres.url(), 3));
-    let often = scene.cluster.nodes[1].url(&add_job(&scene.cli(0), "often", "20s"));
+    let mut fixture = Scene::around(Cluster::start(&postgres.url(), 3));
+    let often = fixture.cluster.nodes[1].url(&add_job(&fixture.cli(0), "often", "20s"));
     ping(&often);
 
     pinging(&often, || {
         postgres.stop();
         let stopped = Instant::now();
-        for node in &scene.cluster.nodes {
+        for node in &fixture.cluster.nodes {
             wait::until_a_command_says("it says why it is not ready", SOON, || {
-                let said = curl(&["-i", &node.url("/health/ready")]);
+                let response = curl(&["-i", &node.url("/health/ready")]);
                 ["503", "since 20", "database is not available"]
                     .iter()
-                    .all(|part| said.contains(part))
+                    .all(|part| response.contains(part))
             });
             says(&curl(&[&node.url("/health/live")]), &["live"]);
         }
@@ -127,18 +127,18 @@ fn a_one_minute_database_outage_causes_no_exit_and_no_false_alert() {
             &["503", "retry-after: 2"],
         );
         says(
-            &scene.cli(0).run(&["monitor", "list"]).err,
+            &fixture.cli(0).run(&["monitor", "list"]).err,
             &["no leader is available"],
         );
         pass(stopped, Duration::from_secs(60));
         postgres.start_again();
-        scene.cluster.leader_among(&[0, 1, 2]);
-        scene.no_result_is_missing(0);
-        scene.site.behave(Behaviour::status(503));
-        scene.end_outage(1);
+        fixture.cluster.leader_among(&[0, 1, 2]);
+        fixture.no_result_is_missing(0);
+        fixture.site.behave(Behaviour::status(503));
+        fixture.end_outage(1);
     });
 
-    for node in &mut scene.cluster.nodes {
+    for node in &mut fixture.cluster.nodes {
         node.stop();
     }
 }

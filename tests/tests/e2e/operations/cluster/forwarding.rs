@@ -80,7 +80,7 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
     says(&public("/"), &["200 OK", "Acme"]);
     says(&public("/health/ready"), &["404 Not Found"]);
 
-    // More at once than one connection to the leader carries.
+    // More concurrent requests than one connection to the leader allows.
     let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
     wait::until_true("each job is answered", SOON, || {
         crowd.seen().iter().all(|job| !job.answered.is_empty())
@@ -115,8 +115,8 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
     let doctor = || cli.run(&["doctor", "-o", "json"]).out;
     let listed = cli.rows(&["coordinator", "list"]);
     for (node, role) in cluster.nodes.iter().zip(["leader", "standby"]) {
-        let is_it = |row: &Value| row["address"] == node.grpc() && row["role"] == role;
-        assert!(listed.iter().any(is_it), "{listed:?}");
+        let is_expected = |row: &Value| row["address"] == node.grpc() && row["role"] == role;
+        assert!(listed.iter().any(is_expected), "{listed:?}");
     }
     assert_eq!(
         [0, 1].map(|node| cluster.leads(node)),
@@ -126,12 +126,12 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
         doctor().contains("2 coordinators, all ready for failover")
     });
 
-    let nowhere = format!("127.0.0.1:{}", ports::free());
+    let closed_address = format!("127.0.0.1:{}", ports::free());
     cluster.add(|options| {
         options
             .args(&[
                 "--advertise",
-                &nowhere,
+                &closed_address,
                 "--allow-net",
                 "10.0.0.0/8",
                 "--public-url",
@@ -144,9 +144,9 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
                 "a@example.com",
             ])
     });
-    let said = doctor();
+    let findings = doctor();
     says(
-        &said,
+        &findings,
         &[
             "cannot be reached",
             "different public_url setting",
@@ -154,11 +154,11 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
             "different allowed networks setting",
         ],
     );
-    assert!(!said.contains("hunter2"), "{said}");
+    assert!(!findings.contains("hunter2"), "{findings}");
 
     cluster.nodes[2].process().kill();
     wait::until_a_command_says("it is missed", SOON, || {
-        doctor().contains(&format!("({nowhere}) has been offline"))
+        doctor().contains(&format!("({closed_address}) has been offline"))
     });
     cluster.nodes[0].stop();
     cluster.leader_among(&[1]);

@@ -24,7 +24,8 @@ mod forwarding;
 mod storage_alerts;
 mod take_over;
 
-/// Coordinators and agents that watch `site`, which tests break, `calm`, which stays up, and `job`.
+/// A cluster with agents, the monitors `site` (which tests break) and `calm` (which stays up), and
+/// the heartbeat `job`.
 struct Scene {
     cluster: Cluster,
     _agents: Vec<Agent>,
@@ -81,7 +82,7 @@ impl Scene {
         self.cluster.nodes[node].cli()
     }
 
-    /// Waits until so many messages have come; the last of them.
+    /// Waits for the nth notification, counted from 1.
     #[track_caller]
     fn message(&self, count: usize) -> Delivery {
         wait::until(&format!("message {count} comes"), SOON, || {
@@ -89,25 +90,28 @@ impl Scene {
         })
     }
 
-    /// Messages about monitors and jobs.
+    /// The notifications about monitors and heartbeats, without system events.
     fn told(&self) -> Vec<Delivery> {
         let mut all = self.receiver.messages(HOOK);
         all.retain(|message| !message.monitor().is_empty());
         all
     }
 
-    /// Waits for the message about the nth outage of `site`, mends it, and fails unless each outage was one
-    /// incident with two messages and nothing else was told.
+    /// Waits for the nth outage of `site` to be notified, then fixes the target. Asserts that the
+    /// only notifications are one opening and one resolution per outage.
     #[track_caller]
     fn end_outage(&self, nth: usize) {
         let opened = self.message(2 * nth - 1);
         self.site.behave(Behaviour::well());
         assert_eq!(self.message(2 * nth).incident(), opened.incident());
         self.calm.wait_for_hits(&REGIONS, 2, SOON);
-        let told = self.told();
-        let told: Vec<_> = told.iter().map(|one| (one.monitor(), one.kind())).collect();
+        let events = self.told();
+        let events: Vec<_> = events
+            .iter()
+            .map(|delivery| (delivery.monitor(), delivery.kind()))
+            .collect();
         assert_eq!(
-            told,
+            events,
             [("site", "incident.opened"), ("site", "incident.resolved")].repeat(nth)
         );
     }
@@ -116,7 +120,8 @@ impl Scene {
     #[track_caller]
     fn no_result_is_missing(&self, node: usize) {
         let seen = REGIONS.map(|region| self.calm.hits_from(region));
-        // Later results must not make up for lost ones; the slack is for times that travel as ages.
+        // Later results must not hide lost ones. Agents send times as ages, so allow one second of
+        // error.
         let until = crate::scene::wall(std::time::Instant::now()) + Duration::from_secs(1);
         let is_early = |row: &&Value| {
             u128::try_from(crate::heartbeats::time(row, "started_at").as_millis()).unwrap()
@@ -139,7 +144,7 @@ impl Scene {
         });
     }
 
-    /// Fails unless each ping that was answered is stored.
+    /// Asserts that the acknowledged pings are stored.
     #[track_caller]
     fn no_ping_is_missing(&self, node: usize, pings: &[Pinged]) {
         let rows = self.cli(node).rows(&["heartbeat", "pings", "job"]);
@@ -147,10 +152,10 @@ impl Scene {
             .iter()
             .map(|row| row["rid"].as_str().unwrap())
             .collect();
-        let answered: Vec<_> = pings.iter().filter(|ping| ping.answer == "OK").collect();
-        assert!(!answered.is_empty(), "{pings:?}");
-        // A hundred are kept, and some count twice.
-        for ping in answered.into_iter().rev().take(90) {
+        let acknowledged: Vec<_> = pings.iter().filter(|ping| ping.answer == "OK").collect();
+        assert!(!acknowledged.is_empty(), "{pings:?}");
+        // Only 100 pings are retained, and some are stored twice.
+        for ping in acknowledged.into_iter().rev().take(90) {
             assert!(
                 stored.contains(ping.rid.as_str()),
                 "{ping:?} is not among {stored:?}"
@@ -159,7 +164,7 @@ impl Scene {
     }
 }
 
-/// Adds a heartbeat; the path of its URL.
+/// Adds a heartbeat and returns the path of its ping URL.
 fn add_job(cli: &Cli, name: &str, every: &str) -> String {
     let url = cli.ok(&["heartbeat", "add", name, "--every", every]);
     url[url.find("/ping/").unwrap()..].trim().to_owned()
@@ -171,9 +176,10 @@ struct Pinged {
     answer: String,
 }
 
-/// Pings by plain `curl -m 10`, three times a second, while something else is done and once after it.
+/// Pings with `curl -m 10` about three times per second while `meanwhile` runs, and once
+/// afterwards.
 fn pinging(url: &str, meanwhile: impl FnOnce()) -> Vec<Pinged> {
-    /// Ends the pings also where the test fails.
+    /// Stops the pings even if the test panics.
     struct Done<'a>(&'a AtomicBool);
     impl Drop for Done<'_> {
         fn drop(&mut self) {
@@ -207,7 +213,7 @@ fn pinging(url: &str, meanwhile: impl FnOnce()) -> Vec<Pinged> {
     })
 }
 
-/// All that `curl` prints.
+/// Runs curl and returns its standard output and standard error.
 fn curl(arguments: &[&str]) -> String {
     let done = Command::new(vigilmon_tests::programs::system("curl"))
         .args(["-sS", "-m", "10", "--noproxy", "*"])
@@ -217,7 +223,6 @@ fn curl(arguments: &[&str]) -> String {
     String::from_utf8([done.stdout, done.stderr].concat()).unwrap()
 }
 
-/// Fails unless a text has all these parts.
 #[track_caller]
 fn says(text: &str, parts: &[&str]) {
     for part in parts {

@@ -17,7 +17,7 @@ use super::{Scene, pinging};
 use crate::heartbeats::pass;
 use crate::scene::{HOOK, SOON};
 
-/// One test for each fault point. The house rules hold the list against the code.
+/// Defines a test for each fault point. A repository check compares this list with the code.
 macro_rules! killed_at {
     ($($name:ident: $point:literal,)*) => {$(
         #[test]
@@ -49,32 +49,32 @@ fn nothing_is_lost_in_a_crash_at(point: &str) {
     cluster.add(|options| options.fault(&format!("{point}@{}", armed.display())));
     cluster.add(|options| options);
     cluster.add(|options| options);
-    let mut scene = Scene::around(cluster);
+    let mut fixture = Scene::around(cluster);
 
-    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
+    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
         fs::write(&armed, "").unwrap();
-        scene.site.behave(Behaviour::status(503));
-        assert!(!scene.cluster.nodes[0].process().wait(SOON).success());
-        scene.cluster.leader_among(&[1, 2]);
-        scene.end_outage(1);
+        fixture.site.behave(Behaviour::status(503));
+        assert!(!fixture.cluster.nodes[0].process().wait(SOON).success());
+        fixture.cluster.leader_among(&[1, 2]);
+        fixture.end_outage(1);
     });
 
-    assert_eq!(scene.cli(1).rows(&["incident", "list"]).len(), 1);
-    // Only where the sender died before it noted the answer does a message come twice.
-    let attempts = scene.receiver.attempts(HOOK).len();
+    assert_eq!(fixture.cli(1).rows(&["incident", "list"]).len(), 1);
+    // A notification is repeated only if the sender crashed before it recorded the response.
+    let attempts = fixture.receiver.attempts(HOOK).len();
     match point {
         "after-send" => assert_eq!(attempts, 3),
         "before-send" => assert_eq!(attempts, 2),
         _ => assert!(attempts <= 3, "{attempts}"),
     }
-    scene.no_result_is_missing(2);
-    scene.no_ping_is_missing(2, &pings);
+    fixture.no_result_is_missing(2);
+    fixture.no_ping_is_missing(2, &pings);
 }
 
 #[test]
 fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
     let database = Database::create();
-    let mut scene = Scene::around(Cluster::start(&database.url(), 3));
+    let mut fixture = Scene::around(Cluster::start(&database.url(), 3));
     let term = database.sql("SELECT term FROM vigilmon.leader");
     let claims = || {
         database.sql(&format!(
@@ -82,50 +82,50 @@ fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
         ))
     };
 
-    let pings = pinging(&scene.cluster.nodes[1].url(&scene.ping), || {
-        scene.cluster.nodes[0].process().signal(Signal::STOP);
+    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
+        fixture.cluster.nodes[0].process().signal(Signal::STOP);
         let frozen = Instant::now();
-        // Failing results wait in its sockets.
-        scene.site.behave(Behaviour::status(503));
-        let leader = scene.cluster.leader_among(&[1, 2]);
+        // Failed results queue up in the frozen leader's sockets.
+        fixture.site.behave(Behaviour::status(503));
+        let leader = fixture.cluster.leader_among(&[1, 2]);
         let before = claims();
-        scene.message(1);
+        fixture.message(1);
         pass(frozen, Duration::from_secs(20));
-        let woken = scene.cluster.nodes[0].process();
-        woken.signal(Signal::CONT);
+        let former_leader = fixture.cluster.nodes[0].process();
+        former_leader.signal(Signal::CONT);
         wait::until_true("it stands by", SOON, || {
-            woken.log().contains("running as standby")
+            former_leader.log().contains("running as standby")
         });
-        assert_eq!(scene.cluster.leader_among(&[0, 1, 2]), leader);
-        scene.end_outage(1);
+        assert_eq!(fixture.cluster.leader_among(&[0, 1, 2]), leader);
+        fixture.end_outage(1);
         assert_eq!(claims(), before);
     });
 
-    assert_eq!(scene.receiver.attempts(HOOK).len(), 2);
-    scene.no_result_is_missing(0);
-    scene.no_ping_is_missing(0, &pings);
+    assert_eq!(fixture.receiver.attempts(HOOK).len(), 2);
+    fixture.no_result_is_missing(0);
+    fixture.no_ping_is_missing(0, &pings);
 }
 
 #[test]
 fn a_rolling_restart_loses_no_ping_and_no_event() {
     let database = Database::create();
-    let mut scene = Scene::around(Cluster::start(&database.url(), 3));
-    let out = scene.cluster.keys().with_file_name("watched");
-    let watch = scene
+    let mut fixture = Scene::around(Cluster::start(&database.url(), 3));
+    let out = fixture.cluster.keys().with_file_name("watched");
+    let watch = fixture
         .cli(2)
         .start(&["watch", "--since-cursor", "oldest", "-o", "json"], &out);
 
     for node in 0..3 {
         let other = (node + 1) % 3;
-        let pings = pinging(&scene.cluster.nodes[other].url(&scene.ping), || {
-            scene.site.behave(Behaviour::status(503));
-            scene.cluster.nodes[node].stop();
-            scene.cluster.leader_among(&scene.cluster.others(node));
-            scene.cluster.start_again(node);
-            scene.end_outage(node + 1);
+        let pings = pinging(&fixture.cluster.nodes[other].url(&fixture.ping), || {
+            fixture.site.behave(Behaviour::status(503));
+            fixture.cluster.nodes[node].stop();
+            fixture.cluster.leader_among(&fixture.cluster.others(node));
+            fixture.cluster.start_again(node);
+            fixture.end_outage(node + 1);
         });
         assert!(pings.iter().all(|ping| ping.answer == "OK"), "{pings:?}");
-        scene.no_ping_is_missing(node, &pings);
+        fixture.no_ping_is_missing(node, &pings);
     }
 
     let brief = |event: &Value| {
@@ -134,7 +134,7 @@ fn a_rolling_restart_loses_no_ping_and_no_event() {
             event["data"]["incident"]["id"].clone(),
         )
     };
-    let told: Vec<_> = scene
+    let notified: Vec<_> = fixture
         .told()
         .iter()
         .map(|message| brief(&message.body))
@@ -145,10 +145,10 @@ fn a_rolling_restart_loses_no_ping_and_no_event() {
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok());
         Some(events.map(|event| brief(&event)).collect::<Vec<_>>())
-            .filter(|all| all.len() >= told.len())
+            .filter(|all| all.len() >= notified.len())
     });
-    assert_eq!(watched, told);
-    scene.no_result_is_missing(0);
+    assert_eq!(watched, notified);
+    fixture.no_result_is_missing(0);
 }
 
 #[test]

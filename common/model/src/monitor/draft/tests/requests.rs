@@ -48,10 +48,10 @@ fn invalid_urls_are_rejected_with_the_fix() {
             "a no-break space (U+00A0) at position 22",
         ),
     ];
-    for (text, said) in cases {
+    for (text, expected) in cases {
         let shown = problem(&url(text));
         assert!(
-            shown.starts_with("http.url: ") && shown.contains(said),
+            shown.starts_with("http.url: ") && shown.contains(expected),
             "{text}: {shown}"
         );
     }
@@ -139,8 +139,8 @@ fn errors_and_debug_output_contain_no_secrets() {
         ..HttpDraft::default()
     };
     let mut shown = format!("{secret:?}");
-    let refused = check(&http(secret.clone())).unwrap_err().to_string();
-    shown.push_str(&refused);
+    let error = check(&http(secret.clone())).unwrap_err().to_string();
+    shown.push_str(&error);
     let fine = HttpDraft {
         header: texts(&["X-Api-Key: hunter2"]),
         ..secret
@@ -192,27 +192,27 @@ fn connect_to_requires_an_ip_address() {
     assert_eq!(http_of(&spec).connect_to.unwrap().port, None);
     assert_eq!(http_of(&check(&backend(" ")).unwrap()).connect_to, None);
     for text in ["backend-1", "1.1.1.1:0", "https://1.1.1.1", "1.1.1.1:https"] {
-        let said = problem(&backend(text));
-        assert!(said.starts_with("http.connect_to: `"), "{said}");
-        assert!(said.contains("specify an IP address"), "{said}");
+        let error = problem(&backend(text));
+        assert!(error.starts_with("http.connect_to: `"), "{error}");
+        assert!(error.contains("specify an IP address"), "{error}");
     }
 }
 
 #[test]
 fn a_backend_obeys_the_address_policy_and_the_family() {
-    let said = problem(&backend("127.0.0.1:8443"));
+    let error = problem(&backend("127.0.0.1:8443"));
     assert!(
-        said.starts_with("http.connect_to: 127.0.0.1 is a loopback address"),
-        "{said}"
+        error.starts_with("http.connect_to: 127.0.0.1 is a loopback address"),
+        "{error}"
     );
-    assert!(said.contains("--allow-net 127.0.0.1/32"), "{said}");
+    assert!(error.contains("--allow-net 127.0.0.1/32"), "{error}");
     let other_family = http(HttpDraft {
         connect_to: Some("1.1.1.1".into()),
         ip: Some("6".into()),
         ..HttpDraft::default()
     });
     assert!(problem(&other_family).contains("1.1.1.1 is not an IPv6 address"));
-    // Nobody connects to what the URL's host is.
+    // With `connect_to`, the agent never connects to the URL's host.
     let private = http(HttpDraft {
         url: Some("https://shop.localhost/".into()),
         connect_to: Some("1.1.1.1".into()),

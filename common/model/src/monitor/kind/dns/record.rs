@@ -308,7 +308,7 @@ fn write_fields(fields: &[String], f: &mut fmt::Formatter<'_>) -> fmt::Result {
 mod tests {
     use super::*;
 
-    /// What a name server answered, as the agent reads it.
+    /// Builds record data as the agent reads it from a DNS response.
     fn data(record: Record, fields: &[&str]) -> Data {
         Data::answered(
             record,
@@ -453,11 +453,11 @@ mod tests {
                 Ok(record)
             );
         }
-        let refused = "ANY".parse::<Record>().unwrap_err();
+        let error = "ANY".parse::<Record>().unwrap_err();
         assert!(
             Record::ALL
                 .iter()
-                .all(|one| refused.allowed.contains(one.as_str()))
+                .all(|one| error.allowed.contains(one.as_str()))
         );
     }
 

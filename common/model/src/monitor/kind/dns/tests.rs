@@ -18,7 +18,7 @@ fn refused(draft: &DnsDraft, policy: Option<&AddressPolicy>) -> String {
     draft.check(policy).unwrap_err().to_string()
 }
 
-/// What a server answers with these addresses.
+/// Builds a DNS response with an A record for each address.
 fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
     let data = |ip: &&str| Data::answered(Record::A, vec![(*ip).to_owned()]);
     Answered {
@@ -30,7 +30,7 @@ fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
 
 #[test]
 fn typed_and_pasted_names_are_normalized() {
-    for (given, name) in [
+    for (input, name) in [
         ("example.com", "example.com"),
         (" Example.COM.\n", "example.com"),
         ("https://example.com/", "example.com"),
@@ -39,8 +39,8 @@ fn typed_and_pasted_names_are_normalized() {
         ("_sip._tcp.example.com", "_sip._tcp.example.com"),
         (".", "."),
     ] {
-        let spec = of(given, "txt", &[]).check(None).unwrap();
-        assert_eq!(spec.name, name, "{given}");
+        let spec = of(input, "txt", &[]).check(None).unwrap();
+        assert_eq!(spec.name, name, "{input}");
         assert_eq!(spec.target(), format!("{name} TXT"));
     }
 }
@@ -52,8 +52,8 @@ fn an_ip_address_becomes_a_reverse_lookup_name() {
     let spec = of("2001:db8::567:89ab", "ptr", &[]);
     let name = "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa";
     assert_eq!(spec.check(None).unwrap().name, name);
-    let said = refused(&of("192.0.2.10", "A", &[]), None);
-    assert!(said.contains("add --record PTR"), "{said}");
+    let error = refused(&of("192.0.2.10", "A", &[]), None);
+    assert!(error.contains("add --record PTR"), "{error}");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn all_problems_are_reported_together() {
         rcode: Some("NOPE".to_owned()),
         ..of("example.com:53", "A", &["2001:db8::1"])
     };
-    let said = refused(&draft, None);
+    let error = refused(&draft, None);
     for part in [
         "name: `example.com:53`",
         "server: `dns.example.com`",
@@ -72,19 +72,19 @@ fn all_problems_are_reported_together() {
         "answer: `2001:db8::1` is not a valid A record value; specify an IPv4 address",
         "rcode: invalid value `NOPE`",
     ] {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(error.contains(part), "{part}: {error}");
     }
-    let said = refused(&of("", "ANY", &["anything"]), None);
+    let error = refused(&of("", "ANY", &["anything"]), None);
     assert!(
-        said.contains("name: ") && said.contains("record: invalid value `ANY`"),
-        "{said}"
+        error.contains("name: ") && error.contains("record: invalid value `ANY`"),
+        "{error}"
     );
-    let nothing_there = DnsDraft {
+    let nxdomain = DnsDraft {
         rcode: Some("nxdomain".to_owned()),
         ..of("example.com", "A", &["192.0.2.1"])
     };
-    let said = refused(&nothing_there, None);
-    assert!(said.contains("NXDOMAIN has no records"), "{said}");
+    let error = refused(&nxdomain, None);
+    assert!(error.contains("NXDOMAIN has no records"), "{error}");
 }
 
 #[test]
@@ -117,8 +117,8 @@ fn the_server_must_be_an_allowed_address_of_the_selected_family() {
     assert_eq!(spec.target(), "example.com A @192.0.2.53:5353");
 
     for server in ["192.0.2.53:0", "192.0.2.53:65536", "192.0.2"] {
-        let said = refused(&at(server, "any"), None);
-        assert!(said.starts_with("server: "), "{said}");
+        let error = refused(&at(server, "any"), None);
+        assert!(error.starts_with("server: "), "{error}");
     }
     assert!(refused(&at("192.0.2.53", "6"), None).contains("not an IPv6 address"));
     let policy = AddressPolicy::default();
@@ -150,13 +150,13 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
         rcode: Some("NXDOMAIN".to_owned()),
         ..of("example.com", "A", &[])
     };
-    let there = ["192.0.2.3", "192.0.2.2", "192.0.2.1"];
+    let addresses = ["192.0.2.3", "192.0.2.2", "192.0.2.1"];
     for (draft, rcode, ips, expected) in [
-        (&both, Rcode::NOERROR, &there[..], None),
+        (&both, Rcode::NOERROR, &addresses[..], None),
         (
             &both,
             Rcode::NOERROR,
-            &there[..2],
+            &addresses[..2],
             Some((
                 ReasonCode::DnsAnswer,
                 "example.com has no A record 192.0.2.1 (got 192.0.2.3, 192.0.2.2)",
@@ -204,14 +204,14 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
         (
             &slow,
             Rcode::NOERROR,
-            &there,
+            &addresses,
             Some((ReasonCode::Latency, "took 20 ms, exceeding 10ms")),
         ),
         (&gone, Rcode::NXDOMAIN, &[], None),
         (
             &gone,
             Rcode::NOERROR,
-            &there,
+            &addresses,
             Some((
                 ReasonCode::DnsRcode,
                 "example.com: NOERROR instead of NXDOMAIN",
@@ -257,8 +257,8 @@ fn an_address_of_the_other_family_names_its_record_type() {
         ("A", "::1", "or use --record AAAA"),
         ("AAAA", "192.0.2.1", "or use --record A"),
     ] {
-        let said = refused(&of("example.com", record, &[answer]), None);
-        assert!(said.ends_with(remedy), "{said}");
+        let error = refused(&of("example.com", record, &[answer]), None);
+        assert!(error.ends_with(remedy), "{error}");
     }
 }
 

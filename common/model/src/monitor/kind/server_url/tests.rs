@@ -38,10 +38,10 @@ fn common_forms_are_normalized_and_lose_their_password() {
         ("postgres://me:old@db?password=n@w", "postgres://me@db:5432", "n@w"),
         ("postgres://me:pw@db/shop?a=x@y&sslpassword=s&a=2", "postgres://me@db:5432/shop?a&sslpassword", "pw"),
     ];
-    for (given, canonical, password) in cases {
-        let url = check(given, None).unwrap();
-        assert_eq!(url.to_url(), canonical, "{given}");
-        assert_eq!(url.password.expose(), password, "{given}");
+    for (input, canonical, password) in cases {
+        let url = check(input, None).unwrap();
+        assert_eq!(url.to_url(), canonical, "{input}");
+        assert_eq!(url.password.expose(), password, "{input}");
         assert_eq!(check(canonical, Some(password)).unwrap(), url);
     }
 }
@@ -83,7 +83,7 @@ fn other_check_types_do_not_quote_an_unencoded_password() {
 
 #[test]
 fn errors_give_the_cause_and_never_the_password() {
-    for (given, expected) in [
+    for (input, expected) in [
         (" ", "the URL is missing"),
         ("mysql://me:hunter2@db", "does not support `mysql://`"),
         ("postgres+ssl://db", "does not support `postgres+ssl://`"),
@@ -107,9 +107,9 @@ fn errors_give_the_cause_and_never_the_password() {
         ("postgres://me:hunter2%00@db", "NUL"),
         ("postgres://me:hunter2@db\npostgres://b", "line break"),
     ] {
-        let error = check(given, None).unwrap_err();
-        assert!(error.contains(expected), "{given}: {error}");
-        assert!(!error.contains("hunter2"), "{given}: {error}");
+        let error = check(input, None).unwrap_err();
+        assert!(error.contains(expected), "{input}: {error}");
+        assert!(!error.contains("hunter2"), "{input}: {error}");
     }
 }
 

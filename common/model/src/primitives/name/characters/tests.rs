@@ -3,7 +3,7 @@ use proptest::prelude::*;
 use super::super::Name;
 use super::*;
 
-/// What is said about a text that is no name.
+/// Returns the error message for an invalid name.
 fn refusal(text: &str) -> String {
     Name::parse(text).unwrap_err().to_string()
 }
@@ -53,7 +53,7 @@ fn labels_are_the_same_however_their_accents_were_typed() {
 
 #[test]
 fn invisible_characters_are_rejected_and_identified() {
-    for (text, said) in [
+    for (text, expected) in [
         (
             "pay\u{200b}ments",
             "remove character 4, a zero-width space (U+200B)",
@@ -102,7 +102,7 @@ fn invisible_characters_are_rejected_and_identified() {
         ("eu–west", "replace `–` with `-`"),
         ("eu\u{2212}1", "replace `\u{2212}` with `-`"),
     ] {
-        assert_eq!(refusal(text), said);
+        assert_eq!(refusal(text), expected);
     }
 }
 
@@ -146,7 +146,7 @@ fn combining_marks_must_follow_a_letter_and_are_limited() {
     }
 }
 
-/// Texts of what makes normal forms hard, and of anything else.
+/// Generates mostly strings that are hard to normalize, and some arbitrary ones.
 fn text() -> impl Strategy<Value = String> {
     let hard = "[a-zA-Z0-9 ._\\-öÅ가각कﬁ\u{212b}\u{958}\u{301}\u{308}\u{323}\u{327}\u{94d}\u{1161}\u{11a8}\u{200c}\u{200d}İΣς]{1,12}";
     prop_oneof![3 => hard, 1 => "\\PC{1,8}"]

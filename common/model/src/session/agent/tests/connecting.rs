@@ -4,19 +4,19 @@ use super::*;
 
 #[test]
 fn reconnection_uses_capped_backoff_with_full_jitter() {
-    let mut bench = Bench::new(settings());
+    let mut fixture = Bench::new(settings());
     let mut now = at(0);
     for bound in [1, 2, 2, 2, 2] {
-        assert_eq!(bench.on(Input::Tick, now), [Effect::Connect]);
+        assert_eq!(fixture.on(Input::Tick, now), [Effect::Connect]);
         let refused = false;
-        bench.on(
+        fixture.on(
             Input::Disconnected {
                 refused,
                 jitter: 0.5,
             },
             now,
         );
-        let wait = bench.end.next_wake().unwrap().since(now);
+        let wait = fixture.end.next_wake().unwrap().since(now);
         assert_eq!(wait, Duration::from_millis(bound * 500));
         now = now + wait;
     }
@@ -31,15 +31,15 @@ fn the_reconnections_of_a_thousand_agents_are_staggered() {
     };
     let mut attempts = Vec::new();
     for _ in 0..1000 {
-        let mut bench = Bench::up();
+        let mut fixture = Bench::up();
         let mut now = at(10);
-        // The coordinator is away for half a minute.
+        // The coordinator is unavailable for 30 seconds.
         while now < at(40) {
             let (refused, jitter) = (false, jitter());
-            let mut effects = bench.on(Input::Disconnected { refused, jitter }, now);
+            let mut effects = fixture.on(Input::Disconnected { refused, jitter }, now);
             if effects.is_empty() {
-                now = bench.end.next_wake().unwrap();
-                effects = bench.on(Input::Tick, now);
+                now = fixture.end.next_wake().unwrap();
+                effects = fixture.on(Input::Tick, now);
             }
             assert_eq!(effects, [Effect::Connect]);
         }
@@ -56,53 +56,57 @@ fn the_reconnections_of_a_thousand_agents_are_staggered() {
 
 #[test]
 fn a_rejected_agent_does_not_retry_immediately() {
-    let mut bench = Bench::new(settings());
-    bench.on(Input::Tick, at(0));
+    let mut fixture = Bench::new(settings());
+    fixture.on(Input::Tick, at(0));
     let refused = true;
-    bench.on(
+    fixture.on(
         Input::Disconnected {
             refused,
             jitter: 0.0,
         },
         at(0),
     );
-    assert_eq!(bench.end.next_wake(), Some(at(15)));
+    assert_eq!(fixture.end.next_wake(), Some(at(15)));
 }
 
 #[test]
 fn the_agent_disconnects_after_missed_keepalives() {
-    let mut bench = Bench::up();
-    let pulse = bench.on(Input::Tick, at(5));
+    let mut fixture = Bench::up();
+    let pulse = fixture.on(Input::Tick, at(5));
     assert!(matches!(&pulse[..], [Effect::Send(AgentMessage::Pulse(_))]));
-    bench.hear(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
-    assert!(!bench.on(Input::Tick, at(20)).contains(&Effect::Disconnect));
-    assert_eq!(bench.on(Input::Tick, at(21)), [Effect::Disconnect]);
+    fixture.hear(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
+    assert!(
+        !fixture
+            .on(Input::Tick, at(20))
+            .contains(&Effect::Disconnect)
+    );
+    assert_eq!(fixture.on(Input::Tick, at(21)), [Effect::Disconnect]);
 }
 
 #[test]
 fn the_agent_disconnects_if_no_welcome_arrives() {
-    let mut bench = Bench::new(settings());
-    bench.on(Input::Tick, at(0));
-    bench.on(Input::Connected, at(0));
-    assert_eq!(bench.end.next_wake(), Some(at(10)));
-    assert_eq!(bench.on(Input::Tick, at(10)), [Effect::Disconnect]);
+    let mut fixture = Bench::new(settings());
+    fixture.on(Input::Tick, at(0));
+    fixture.on(Input::Connected, at(0));
+    assert_eq!(fixture.end.next_wake(), Some(at(10)));
+    assert_eq!(fixture.on(Input::Tick, at(10)), [Effect::Disconnect]);
 }
 
 #[test]
 fn reconnections_are_spread_over_the_drain_window() {
-    let mut bench = Bench::up();
-    bench.produce(1, Outcome::Up, at(1));
+    let mut fixture = Bench::up();
+    fixture.produce(1, Outcome::Up, at(1));
     let window = Duration::from_secs(8);
     let why = Leave::Drain;
-    let effects = bench.hear(CoordinatorMessage::GoAway { window, why }, at(1));
+    let effects = fixture.hear(CoordinatorMessage::GoAway { window, why }, at(1));
     assert_eq!(batches(&effects), [(1, 1)], "what waits goes first");
     let refused = false;
-    bench.on(
+    fixture.on(
         Input::Disconnected {
             refused,
             jitter: 0.5,
         },
         at(2),
     );
-    assert_eq!(bench.end.next_wake(), Some(at(6)));
+    assert_eq!(fixture.end.next_wake(), Some(at(6)));
 }

@@ -4,174 +4,177 @@ use super::*;
 
 #[test]
 fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
-    let mut bench = Bench::up();
-    assert!(bench.produce(1, Outcome::Up, at(1)).is_empty());
-    assert_eq!(bench.end.next_wake(), Some(at(2)));
-    assert_eq!(batches(&bench.produce(1, down(), at(1))), [(1, 2)]);
-    assert!(bench.produce(1, down(), at(2)).is_empty());
-    assert_eq!(batches(&bench.on(Input::Tick, at(3))), [(3, 1)]);
-    assert_eq!(batches(&bench.produce(1, Outcome::Up, at(4))), [(4, 1)]);
-    let mut asked = result(1, Outcome::Up, at(4));
-    asked.run = Run::Asked { nonce: 7, n: 0 };
-    assert_eq!(batches(&bench.on(Input::Produced(asked), at(4))), [(5, 1)]);
+    let mut fixture = Bench::up();
+    assert!(fixture.produce(1, Outcome::Up, at(1)).is_empty());
+    assert_eq!(fixture.end.next_wake(), Some(at(2)));
+    assert_eq!(batches(&fixture.produce(1, down(), at(1))), [(1, 2)]);
+    assert!(fixture.produce(1, down(), at(2)).is_empty());
+    assert_eq!(batches(&fixture.on(Input::Tick, at(3))), [(3, 1)]);
+    assert_eq!(batches(&fixture.produce(1, Outcome::Up, at(4))), [(4, 1)]);
+    let mut on_demand = result(1, Outcome::Up, at(4));
+    on_demand.run = Run::Asked { nonce: 7, n: 0 };
+    assert_eq!(
+        batches(&fixture.on(Input::Produced(on_demand), at(4))),
+        [(5, 1)]
+    );
 }
 
 #[test]
 fn a_steady_up_result_waits_longer_but_delays_no_other_result() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     for second in [1, 2] {
-        bench.produce(1, Outcome::Up, at(second));
-        assert_eq!(batches(&bench.on(Input::Tick, at(second + 1))).len(), 1);
+        fixture.produce(1, Outcome::Up, at(second));
+        assert_eq!(batches(&fixture.on(Input::Tick, at(second + 1))).len(), 1);
     }
-    bench.produce(1, Outcome::Up, at(3));
-    assert_eq!(batches(&bench.on(Input::Tick, at(7))), []);
-    assert_eq!(batches(&bench.on(Input::Tick, at(8))), [(3, 1)]);
+    fixture.produce(1, Outcome::Up, at(3));
+    assert_eq!(batches(&fixture.on(Input::Tick, at(7))), []);
+    assert_eq!(batches(&fixture.on(Input::Tick, at(8))), [(3, 1)]);
 
-    bench.produce(1, Outcome::Up, at(9));
-    bench.produce(2, Outcome::Up, at(9));
-    assert_eq!(batches(&bench.on(Input::Tick, at(10))), [(4, 2)]);
+    fixture.produce(1, Outcome::Up, at(9));
+    fixture.produce(2, Outcome::Up, at(9));
+    assert_eq!(batches(&fixture.on(Input::Tick, at(10))), [(4, 2)]);
 
-    bench.produce(1, Outcome::Up, at(11));
-    assert_eq!(batches(&bench.produce(1, down(), at(11))), [(6, 2)]);
+    fixture.produce(1, Outcome::Up, at(11));
+    assert_eq!(batches(&fixture.produce(1, down(), at(11))), [(6, 2)]);
 }
 
 #[test]
 fn the_results_of_a_recovery_do_not_wait_longer() {
-    let mut bench = Bench::up();
-    bench.produce(1, down(), at(1));
-    bench.produce(1, Outcome::Up, at(2));
+    let mut fixture = Bench::up();
+    fixture.produce(1, down(), at(1));
+    fixture.produce(1, Outcome::Up, at(2));
     for second in 3..10 {
-        bench.produce(1, Outcome::Up, at(second));
-        assert_eq!(batches(&bench.on(Input::Tick, at(second + 1))).len(), 1);
+        fixture.produce(1, Outcome::Up, at(second));
+        assert_eq!(batches(&fixture.on(Input::Tick, at(second + 1))).len(), 1);
     }
 }
 
 #[test]
 fn a_stopping_agent_sends_steady_results_immediately() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     for _ in 0..2 {
-        bench.produce(1, Outcome::Up, at(1));
+        fixture.produce(1, Outcome::Up, at(1));
     }
-    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(1, 2)]);
-    assert_eq!(batches(&bench.produce(1, Outcome::Up, at(2))), []);
-    bench.end.stop(at(2));
-    assert_eq!(bench.end.next_wake(), Some(at(2)));
-    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(3, 1)]);
-    assert_eq!(batches(&bench.produce(1, Outcome::Up, at(3))), [(4, 1)]);
+    assert_eq!(batches(&fixture.on(Input::Tick, at(2))), [(1, 2)]);
+    assert_eq!(batches(&fixture.produce(1, Outcome::Up, at(2))), []);
+    fixture.end.stop(at(2));
+    assert_eq!(fixture.end.next_wake(), Some(at(2)));
+    assert_eq!(batches(&fixture.on(Input::Tick, at(2))), [(3, 1)]);
+    assert_eq!(batches(&fixture.produce(1, Outcome::Up, at(3))), [(4, 1)]);
 }
 
 #[test]
 fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let Assigned::Known(mut frequent) = assigned(1, 1) else {
         unreachable!()
     };
     frequent.interval = Duration::from_secs(8);
-    bench.hold(&[frequent.into()], at(0));
-    bench.produce(1, Outcome::Up, at(1));
-    bench.produce(1, Outcome::Up, at(1));
-    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(1, 2)]);
-    bench.produce(1, Outcome::Up, at(2));
-    assert_eq!(batches(&bench.on(Input::Tick, at(3))), []);
-    assert_eq!(batches(&bench.on(Input::Tick, at(4))), [(3, 1)]);
+    fixture.hold(&[frequent.into()], at(0));
+    fixture.produce(1, Outcome::Up, at(1));
+    fixture.produce(1, Outcome::Up, at(1));
+    assert_eq!(batches(&fixture.on(Input::Tick, at(2))), [(1, 2)]);
+    fixture.produce(1, Outcome::Up, at(2));
+    assert_eq!(batches(&fixture.on(Input::Tick, at(3))), []);
+    assert_eq!(batches(&fixture.on(Input::Tick, at(4))), [(3, 1)]);
 }
 
 #[test]
 fn a_full_batch_is_sent_immediately() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let sent: Vec<_> = (0..260)
-        .flat_map(|_| batches(&bench.produce(1, Outcome::Up, at(1))))
+        .flat_map(|_| batches(&fixture.produce(1, Outcome::Up, at(1))))
         .collect();
     assert_eq!(sent, [(1, 256)]);
 }
 
 #[test]
 fn results_in_flight_never_exceed_the_credits() {
-    let mut bench = Bench::new(settings());
-    bench.connect(at(0), welcome(Sync::Snapshot, 3));
-    bench.hold(&[assigned(1, 1)], at(0));
+    let mut fixture = Bench::new(settings());
+    fixture.connect(at(0), welcome(Sync::Snapshot, 3));
+    fixture.hold(&[assigned(1, 1)], at(0));
     let sent: usize = (1..=5)
         .flat_map(|n| {
             let outcome = if n % 2 == 0 { Outcome::Up } else { down() };
-            batches(&bench.produce(1, outcome, at(n)))
+            batches(&fixture.produce(1, outcome, at(n)))
         })
         .map(|(_, count)| count)
         .sum();
     assert_eq!(sent, 3);
-    let effects = bench.hear(CoordinatorMessage::Ack(ack(1, 3)), at(6));
+    let effects = fixture.hear(CoordinatorMessage::Ack(ack(1, 3)), at(6));
     assert_eq!(batches(&effects), [(4, 1)]);
 }
 
 #[test]
 fn unacked_results_of_a_lost_session_are_resent_only_as_backfill() {
-    let mut bench = Bench::up();
-    bench.produce(1, down(), at(1));
-    bench.produce(2, down(), at(1));
-    bench.ack(1, at(2));
-    bench.cut(at(3));
-    bench.produce(1, down(), at(4));
-    let effects = bench.connect(at(10), welcome(Sync::Resume, 4096));
+    let mut fixture = Bench::up();
+    fixture.produce(1, down(), at(1));
+    fixture.produce(2, down(), at(1));
+    fixture.ack(1, at(2));
+    fixture.cut(at(3));
+    fixture.produce(1, down(), at(4));
+    let effects = fixture.connect(at(10), welcome(Sync::Resume, 4096));
     assert!(batches(&effects).is_empty() && filled_back(&effects) == 2);
     assert!(effects.contains(&Effect::OpenBackfill(crate::session::testing::session(1))));
-    let effects = bench.on(Input::BackfillAcked(ack(2, 4096)), at(11));
+    let effects = fixture.on(Input::BackfillAcked(ack(2, 4096)), at(11));
     assert_eq!(effects, [Effect::CloseBackfill]);
-    assert_eq!(bench.end.unacked(), 0);
+    assert_eq!(fixture.end.unacked(), 0);
 }
 
 #[test]
 fn a_failed_backfill_is_retried() {
-    let mut bench = Bench::up();
-    bench.cut(at(3));
-    bench.produce(1, down(), at(4));
-    bench.connect(at(10), welcome(Sync::Resume, 4096));
-    bench.on(Input::BackfillEnded { jitter: 0.0 }, at(11));
-    let again = bench.on(Input::Tick, at(16));
+    let mut fixture = Bench::up();
+    fixture.cut(at(3));
+    fixture.produce(1, down(), at(4));
+    fixture.connect(at(10), welcome(Sync::Resume, 4096));
+    fixture.on(Input::BackfillEnded { jitter: 0.0 }, at(11));
+    let again = fixture.on(Input::Tick, at(16));
     assert_eq!(filled_back(&again), 1);
 }
 
 #[test]
 fn acked_results_are_sent_again_to_a_store_of_another_epoch() {
-    let mut bench = Bench::up();
-    bench.produce(1, down(), at(1));
-    bench.ack(1, at(2));
-    bench.cut(at(3));
+    let mut fixture = Bench::up();
+    fixture.produce(1, down(), at(1));
+    fixture.ack(1, at(2));
+    fixture.cut(at(3));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
-    let effects = bench.connect(at(10), restored);
+    let effects = fixture.connect(at(10), restored);
     assert_eq!(filled_back(&effects), 1);
 }
 
 #[test]
 fn acked_results_are_kept_for_five_minutes_only() {
-    let mut bench = Bench::up();
-    bench.produce(1, down(), at(1));
-    bench.ack(1, at(2));
+    let mut fixture = Bench::up();
+    fixture.produce(1, down(), at(1));
+    fixture.ack(1, at(2));
     for now in (10..300).step_by(10) {
-        bench.hear(CoordinatorMessage::Pulse { clock: at(now) }, at(now));
+        fixture.hear(CoordinatorMessage::Pulse { clock: at(now) }, at(now));
     }
-    bench.produce(1, Outcome::Up, at(302));
-    bench.ack(2, at(302));
-    bench.cut(at(303));
+    fixture.produce(1, Outcome::Up, at(302));
+    fixture.ack(2, at(302));
+    fixture.cut(at(303));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
-    let effects = bench.connect(at(310), restored);
+    let effects = fixture.connect(at(310), restored);
     assert_eq!(filled_back(&effects), 1, "the second one alone");
 }
 
 #[test]
 fn a_rejected_result_is_never_resent() {
-    let mut bench = Bench::up();
-    bench.produce(1, down(), at(1));
-    let mut refusing = ack(1, 4096);
-    refusing.refused.push(Refused {
+    let mut fixture = Bench::up();
+    fixture.produce(1, down(), at(1));
+    let mut rejecting = ack(1, 4096);
+    rejecting.refused.push(Refused {
         seq: 1,
         why: RefusedWhy::ClockOff,
     });
-    bench.hear(CoordinatorMessage::Ack(refusing), at(2));
-    bench.cut(at(3));
+    fixture.hear(CoordinatorMessage::Ack(rejecting), at(2));
+    fixture.cut(at(3));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
-    assert_eq!(filled_back(&bench.connect(at(10), restored)), 0);
+    assert_eq!(filled_back(&fixture.connect(at(10), restored)), 0);
 }
 
 #[test]
@@ -181,19 +184,19 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
         count: 32,
         bytes: usize::MAX,
     };
-    let mut bench = Bench::new(small);
-    bench.connect(at(0), welcome(Sync::Snapshot, 4096));
-    bench.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
-    bench.cut(at(0));
-    bench.produce(2, down(), at(1));
+    let mut fixture = Bench::new(small);
+    fixture.connect(at(0), welcome(Sync::Snapshot, 4096));
+    fixture.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
+    fixture.cut(at(0));
+    fixture.produce(2, down(), at(1));
     for n in 2..=40 {
-        bench.produce(1, Outcome::Up, at(n));
-        assert!(bench.end.unacked() <= 32);
+        fixture.produce(1, Outcome::Up, at(n));
+        assert!(fixture.end.unacked() <= 32);
     }
-    let dropped = bench.end.dropped();
-    assert_eq!(bench.end.unacked() as u64 + dropped, 40);
-    bench.connect(at(100), welcome(Sync::Resume, 4096));
-    let effects = bench.produce(2, Outcome::Up, at(101));
+    let dropped = fixture.end.dropped();
+    assert_eq!(fixture.end.unacked() as u64 + dropped, 40);
+    fixture.connect(at(100), welcome(Sync::Resume, 4096));
+    let effects = fixture.produce(2, Outcome::Up, at(101));
     let gaps: Vec<_> = effects
         .iter()
         .filter_map(|effect| {
@@ -208,12 +211,12 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
         panic!("the failure was kept: {gaps:?}")
     };
     assert_eq!((gap.monitor, gap.why), (monitor(1), GapReason::Overflow));
-    assert_eq!((gap.from, gap.count), (at(2), bench.end.dropped()));
+    assert_eq!((gap.from, gap.count), (at(2), fixture.end.dropped()));
 }
 
 #[test]
 fn a_gap_in_flight_is_resent_after_a_disconnect() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     let gap = Gap {
         monitor: monitor(1),
         from: at(1),
@@ -221,32 +224,35 @@ fn a_gap_in_flight_is_resent_after_a_disconnect() {
         count: 1,
         why: GapReason::Missed,
     };
-    let told = Effect::Send(AgentMessage::Gap(gap.clone()));
-    bench.on(Input::Missed(gap), at(1));
-    assert!(bench.on(Input::Tick, at(2)).contains(&told));
-    bench.cut(at(3));
-    bench.connect(at(10), welcome(Sync::Resume, 4096));
-    assert!(bench.produce(1, down(), at(11)).contains(&told));
-    bench.ack(1, at(12));
-    bench.cut(at(13));
-    bench.connect(at(20), welcome(Sync::Resume, 4096));
-    assert!(!bench.produce(1, Outcome::Up, at(21)).contains(&told));
+    let report = Effect::Send(AgentMessage::Gap(gap.clone()));
+    fixture.on(Input::Missed(gap), at(1));
+    assert!(fixture.on(Input::Tick, at(2)).contains(&report));
+    fixture.cut(at(3));
+    fixture.connect(at(10), welcome(Sync::Resume, 4096));
+    assert!(fixture.produce(1, down(), at(11)).contains(&report));
+    fixture.ack(1, at(12));
+    fixture.cut(at(13));
+    fixture.connect(at(20), welcome(Sync::Resume, 4096));
+    assert!(!fixture.produce(1, Outcome::Up, at(21)).contains(&report));
 }
 
 #[test]
 fn results_of_an_unassigned_monitor_are_dropped() {
-    let mut bench = Bench::up();
-    assert!(bench.produce(9, down(), at(1)).is_empty());
-    assert_eq!(bench.end.unacked(), 0);
+    let mut fixture = Bench::up();
+    assert!(fixture.produce(9, down(), at(1)).is_empty());
+    assert_eq!(fixture.end.unacked(), 0);
 }
 
 #[test]
 fn results_with_response_details_are_sent_in_smaller_batches() {
-    let mut bench = Bench::up();
+    let mut fixture = Bench::up();
     for _ in 0..101 {
         let mut failed = result(1, down(), at(1));
         failed.observation = Some(Box::default());
-        bench.on(Input::Produced(failed), at(1));
+        fixture.on(Input::Produced(failed), at(1));
     }
-    assert_eq!(batches(&bench.on(Input::Tick, at(2))), [(2, 64), (66, 36)]);
+    assert_eq!(
+        batches(&fixture.on(Input::Tick, at(2))),
+        [(2, 64), (66, 36)]
+    );
 }

@@ -101,8 +101,8 @@ fn the_schedule_status_and_last_ping_are_shown() {
 #[test]
 fn a_cron_schedule_shows_the_next_three_times_in_its_time_zone() {
     let text = text(&berlin(), Some(URL));
-    let said = "  Schedule      0 2 * * * Europe/Berlin, grace 10m\n  Max run time  2h\n";
-    assert!(text.contains(said), "{text}");
+    let expected = "  Schedule      0 2 * * * Europe/Berlin, grace 10m\n  Max run time  2h\n";
+    assert!(text.contains(expected), "{text}");
     let next = "  Next ping     Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n                \
                 Tue 2026-03-03 02:00\n                Wed 2026-03-04 02:00\n";
     assert!(text.contains(next), "{text}");
@@ -126,9 +126,9 @@ fn an_undecryptable_url_shows_the_fix_and_hides_no_other_field() {
     let hint = "pings count all the same; `vigilmon heartbeat rotate` gives it another URL";
     let why = Failure::new(exit::FAILED, message, hint);
     let text = text_with(&nightly(), &Seen::Unreadable(why));
-    let said = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let wanted = format!("Ping URL {message}; {hint} Slug nightly-cleanup");
-    assert!(said.contains(&wanted), "{text}");
+    let output = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let expected = format!("Ping URL {message}; {hint} Slug nightly-cleanup");
+    assert!(output.contains(&expected), "{text}");
 }
 
 #[test]
@@ -139,12 +139,12 @@ fn a_new_heartbeat_expects_no_ping() {
         since: ago(60),
         ..Default::default()
     });
-    let said = text(&heartbeat, None);
+    let output = text(&heartbeat, None);
     assert!(
-        said.contains("  Next ping     not expected until the first ping arrives\n"),
-        "{said}"
+        output.contains("  Next ping     not expected until the first ping arrives\n"),
+        "{output}"
     );
-    assert!(said.contains("  Last ping     never\n"), "{said}");
+    assert!(output.contains("  Last ping     never\n"), "{output}");
 }
 
 #[test]
@@ -155,10 +155,10 @@ fn cron_times_are_shown_before_the_first_ping() {
         since: ago(60),
         ..Default::default()
     });
-    let said = text(&heartbeat, None);
+    let output = text(&heartbeat, None);
     let next = "  Next ping     Mon 2026-03-02 02:00 Europe/Berlin, in 14h57m\n                \
                 Tue 2026-03-03 02:00\n                Wed 2026-03-04 02:00\n  Last ping     never\n";
-    assert!(said.contains(next), "{said}");
+    assert!(output.contains(next), "{output}");
     let times = json(&heartbeat)["next_times"].as_array().map(Vec::len);
     assert_eq!(times, Some(3));
     heartbeat.state.get_or_insert_default().status = v1::HeartbeatStatus::Paused.into();
@@ -168,9 +168,9 @@ fn cron_times_are_shown_before_the_first_ping() {
 #[test]
 fn the_message_of_the_last_ping_is_shown_below_it() {
     let now = Time::from_millis(NOW);
-    let shown = |said: &str| lines(&nightly(), &Seen::Hidden, Some(said), now).join("\n");
-    let said = "1h ago: success\n                disk full\n";
-    assert!(shown("disk full").contains(said));
+    let shown = |message: &str| lines(&nightly(), &Seen::Hidden, Some(message), now).join("\n");
+    let message = "1h ago: success\n                disk full\n";
+    assert!(shown("disk full").contains(message));
     let long = shown(&"disk full ".repeat(20));
     assert!(
         long.lines().all(|line| line.chars().count() <= 80),
@@ -181,8 +181,8 @@ fn the_message_of_the_last_ping_is_shown_below_it() {
 #[test]
 fn a_table_row_has_only_the_summary_columns() {
     let now = Time::from_millis(NOW);
-    let wanted = ["nightly_cleanup", "up", "every 25h", "1h ago", "in 1d"];
-    assert_eq!(row(&nightly(), now), wanted);
+    let expected = ["nightly_cleanup", "up", "every 25h", "1h ago", "in 1d"];
+    assert_eq!(row(&nightly(), now), expected);
     assert_eq!(row(&berlin(), now)[2], "0 2 * * * Europe/Berlin");
 }
 
@@ -235,11 +235,11 @@ fn a_missing_ping_is_overdue_and_a_run_is_shown_once() {
     state.status = v1::HeartbeatStatus::Late.into();
     state.reason = "a ping is 1m overdue".to_owned();
     state.due_time = ago(60);
-    let said = text(&heartbeat, None);
+    let output = text(&heartbeat, None);
     assert!(
-        said.contains("                a ping is 1m overdue\n"),
-        "{said}"
+        output.contains("                a ping is 1m overdue\n"),
+        "{output}"
     );
     let next = "  Next ping     overdue: Sun 2026-03-01 11:01 Europe/Berlin, 1m ago\n";
-    assert!(said.contains(next), "{said}");
+    assert!(output.contains(next), "{output}");
 }

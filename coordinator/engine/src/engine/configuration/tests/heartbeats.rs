@@ -12,7 +12,7 @@ fn labels(team: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("team".to_owned(), team.to_owned())])
 }
 
-/// What exists after a configuration was applied to nothing.
+/// The result of applying `wanted` to an empty configuration.
 fn after(wanted: &Wanted) -> Configuration {
     let nothing = Configuration::default();
     let first = planned(&nothing, wanted).unwrap();
@@ -30,17 +30,17 @@ fn with_heartbeats(heartbeats: Vec<HeartbeatDraft>) -> Wanted {
 
 #[test]
 fn a_new_heartbeat_gets_a_token_and_keeps_it() {
-    let on = after(&with_heartbeats(vec![heartbeat("nightly")]));
-    let first = on.heartbeats.values().next().unwrap();
+    let current = after(&with_heartbeats(vec![heartbeat("nightly")]));
+    let first = current.heartbeats.values().next().unwrap();
     assert_eq!(first.tokens.len(), 1);
 
-    let again = planned(&on, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
+    let again = planned(&current, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
     assert!(again.is_empty());
     assert_eq!(again.unchanged, 3);
 
     let mut slower = heartbeat("nightly");
     slower.every = Some(Duration::from_secs(100_000));
-    let changed = planned(&on, &with_heartbeats(vec![slower])).unwrap();
+    let changed = planned(&current, &with_heartbeats(vec![slower])).unwrap();
     let save = &changed.heartbeats[0];
     assert_eq!((save.now.id, save.now.version), (first.id, 2));
     assert_eq!(save.now.tokens, first.tokens);
@@ -52,8 +52,8 @@ fn an_omitted_heartbeat_field_is_reset_to_its_default() {
     (strict.every, strict.cron) = (None, Some("0 2 * * *".to_owned()));
     strict.grace = Some(Duration::ZERO);
     strict.post_only = Some(true);
-    let on = after(&with_heartbeats(vec![strict]));
-    let plain = planned(&on, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
+    let current = after(&with_heartbeats(vec![strict]));
+    let plain = planned(&current, &with_heartbeats(vec![heartbeat("nightly")])).unwrap();
     let spec = &plain.heartbeats[0].now.spec;
     assert_eq!(spec.schedule.to_string(), "every 25h");
     assert!(!spec.post_only && spec.grace.is_zero());
@@ -73,10 +73,13 @@ fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
     let channel = plan.channels[0].now.id;
     assert_eq!(plan.heartbeats[0].now.spec.notify, [channel]);
 
-    let on = Configuration::default().with(&plan);
+    let current = Configuration::default().with(&plan);
     let id = plan.heartbeats[0].now.id.to_string();
     wanted.routes[0].monitors = vec![id];
-    assert!(planned(&on, &wanted).unwrap().is_empty(), "by id as well");
+    assert!(
+        planned(&current, &wanted).unwrap().is_empty(),
+        "by id as well"
+    );
 }
 
 #[test]
@@ -93,30 +96,30 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
     assert_eq!(problem.message, "`api` is already used by monitors[1]");
 
     let twice = with_heartbeats(vec![heartbeat("a"), heartbeat("a")]);
-    let said = fields(planned(&Configuration::default(), &twice));
-    assert_eq!(said, ["heartbeats[1].name"]);
+    let reported = fields(planned(&Configuration::default(), &twice));
+    assert_eq!(reported, ["heartbeats[1].name"]);
 }
 
 #[test]
 fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
     let mut api = monitor("api");
     api.labels = Some(labels("web"));
-    let on = after(&Wanted {
+    let current = after(&Wanted {
         monitors: vec![api],
         ..with_heartbeats(vec![heartbeat("job")])
     });
-    let mut turned = Wanted {
+    let mut swapped = Wanted {
         monitors: vec![monitor("job")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
-    let problems = planned(&on, &turned).unwrap_err();
-    let said: Vec<String> = problems
+    let problems = planned(&current, &swapped).unwrap_err();
+    let reported: Vec<String> = problems
         .as_slice()
         .iter()
         .map(ToString::to_string)
         .collect();
     assert_eq!(
-        said,
+        reported,
         [
             "monitors[0].name: `job` is an existing heartbeat and cannot become a monitor; use a \
              different name, or remove the heartbeat first",
@@ -124,9 +127,9 @@ fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
              a different name, or remove the monitor first",
         ]
     );
-    turned.prune = Some(labels("web"));
+    swapped.prune = Some(labels("web"));
     assert_eq!(
-        fields(planned(&on, &turned)).len(),
+        fields(planned(&current, &swapped)).len(),
         2,
         "not by pruning either"
     );
@@ -164,7 +167,7 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     };
     let mut web = monitor("web");
     web.labels = Some(labels("web"));
-    let on = after(&Wanted {
+    let current = after(&Wanted {
         monitors: vec![web],
         ..with_heartbeats(vec![
             labelled("a", "web"),
@@ -175,7 +178,7 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     });
     let mut wanted = with_heartbeats(vec![labelled("b", "web")]);
     wanted.prune = Some(labels("web"));
-    let plan = planned(&on, &wanted).unwrap();
+    let plan = planned(&current, &wanted).unwrap();
     let gone = plan.gone_heartbeats.iter();
     let gone: Vec<&str> = gone.map(|gone| gone.spec.name.as_str()).collect();
     assert_eq!((plan.gone.len(), gone), (1, vec!["a"]));
@@ -184,7 +187,7 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
         monitors: vec!["a".to_owned()],
         ..route("all", "ops")
     }];
-    assert_eq!(fields(planned(&on, &wanted)), ["routes[0].monitor"]);
+    assert_eq!(fields(planned(&current, &wanted)), ["routes[0].monitor"]);
 }
 
 #[test]
@@ -193,7 +196,7 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
         labels: Some(labels("web")),
         ..heartbeat("db backup")
     };
-    let on = after(&with_heartbeats(vec![old.clone()]));
+    let current = after(&with_heartbeats(vec![old.clone()]));
     let mut wanted = with_heartbeats(vec![
         heartbeat("db.backup"),
         heartbeat("x"),
@@ -208,14 +211,14 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
         },
         heartbeat("a b"),
     ]);
-    let problems = planned(&on, &wanted).unwrap_err();
-    let said = problems.as_slice().iter();
-    let said: Vec<(&str, &str)> = said
+    let problems = planned(&current, &wanted).unwrap_err();
+    let reported = problems.as_slice().iter();
+    let reported: Vec<(&str, &str)> = reported
         .map(|one| (one.field.as_str(), one.message.as_str()))
         .filter(|(field, _)| !field.ends_with("severity"))
         .collect();
     assert_eq!(
-        said[1..],
+        reported[1..],
         [
             (
                 "heartbeats[0].name",
@@ -231,15 +234,15 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
             ),
         ]
     );
-    assert_eq!(said[0].0, "heartbeats[3].name", "that is no name");
+    assert_eq!(reported[0].0, "heartbeats[3].name", "that is no name");
 
-    // What goes in the same apply makes room; what exists already keeps what it has.
+    // A heartbeat that the same apply prunes frees its slug. Existing heartbeats keep theirs.
     wanted = with_heartbeats(vec![heartbeat("db.backup")]);
     wanted.prune = Some(labels("web"));
-    let plan = planned(&on, &wanted).unwrap();
+    let plan = planned(&current, &wanted).unwrap();
     assert_eq!((plan.heartbeats.len(), plan.gone_heartbeats.len()), (1, 1));
-    let mut both = on.with(&plan);
-    both.heartbeats.extend(on.heartbeats);
+    let mut both = current.with(&plan);
+    both.heartbeats.extend(current.heartbeats);
     let again = with_heartbeats(vec![heartbeat("db.backup"), old]);
     assert!(planned(&both, &again).unwrap().is_empty());
     let third = with_heartbeats(vec![heartbeat("DB backup")]);

@@ -24,14 +24,14 @@ struct Agent {
     _inbox: mpsc::Receiver<ToAgent>,
 }
 
-async fn token(scene: &Fixture) -> TokenId {
-    let created = scene
+async fn token(fixture: &Fixture) -> TokenId {
+    let created = fixture
         .engine
         .create_agent_token(by(), region(), String::new(), None);
     created.await.unwrap().0.id
 }
 
-async fn add_monitors(scene: &Fixture) {
+async fn add_monitors(fixture: &Fixture) {
     for n in 0..MONITORS {
         let http = HttpDraft {
             url: Some("https://example.com/".to_owned()),
@@ -43,12 +43,12 @@ async fn add_monitors(scene: &Fixture) {
             regions: Some(vec![region().to_string()]),
             ..MonitorDraft::default()
         };
-        scene.engine.create_monitor(by(), draft).await.unwrap();
+        fixture.engine.create_monitor(by(), draft).await.unwrap();
     }
 }
 
-async fn connect(scene: &Fixture, token: TokenId, n: u8) -> Agent {
-    scene.clock.advance(secs(1));
+async fn connect(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
+    fixture.clock.advance(secs(1));
     let arrival = Arrival {
         token,
         name: Name::parse(&format!("pod-{n}")).unwrap(),
@@ -60,7 +60,7 @@ async fn connect(scene: &Fixture, token: TokenId, n: u8) -> Agent {
     };
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-    let snapshot = scene.engine.connect(arrival, sender).await.unwrap();
+    let snapshot = fixture.engine.connect(arrival, sender).await.unwrap();
     Agent {
         id,
         assigned: snapshot.monitors.len(),
@@ -68,27 +68,27 @@ async fn connect(scene: &Fixture, token: TokenId, n: u8) -> Agent {
     }
 }
 
-async fn disconnect(scene: &Fixture, agent: &Agent) {
-    scene.engine.disconnect(agent.id, SESSION).await;
-    tick(scene).await;
+async fn disconnect(fixture: &Fixture, agent: &Agent) {
+    fixture.engine.disconnect(agent.id, SESSION).await;
+    tick(fixture).await;
 }
 
 /// Runs the fleet owner's periodic work, after the commands that are already queued.
-async fn tick(scene: &Fixture) {
-    let (command, done) = fleet::command(&scene.engine.project, |fleet| {
+async fn tick(fixture: &Fixture) {
+    let (command, done) = fleet::command(&fixture.engine.project, |fleet| {
         Box::pin(async move { fleet.tick().await.map_err(Failure::Store) })
     });
-    assert!(scene.engine.fleet.send(command).await.is_ok());
+    assert!(fixture.engine.fleet.send(command).await.is_ok());
     done.await.unwrap().unwrap();
 }
 
-async fn advance(scene: &Fixture, by: std::time::Duration) {
-    scene.clock.advance(by);
-    tick(scene).await;
+async fn advance(fixture: &Fixture, by: std::time::Duration) {
+    fixture.clock.advance(by);
+    tick(fixture).await;
 }
 
-async fn assigned(scene: &Fixture, agent: &Agent) -> usize {
-    scene
+async fn assigned(fixture: &Fixture, agent: &Agent) -> usize {
+    fixture
         .engine
         .snapshot(agent.id)
         .await
@@ -97,159 +97,165 @@ async fn assigned(scene: &Fixture, agent: &Agent) -> usize {
         .len()
 }
 
-fn names(scene: &Fixture) -> Vec<String> {
-    let directory = scene.engine.directory().read();
+fn names(fixture: &Fixture) -> Vec<String> {
+    let directory = fixture.engine.directory().read();
     let agents = directory.agents().values();
     let mut names: Vec<_> = agents.map(|view| view.record.name.to_string()).collect();
     names.sort();
     names
 }
 
-async fn report_clock(scene: &Fixture, agent: &Agent, reading: Reading) {
+async fn report_clock(fixture: &Fixture, agent: &Agent, reading: Reading) {
     for _ in 0..4 {
-        scene.engine.record_agent_clock(agent.id, reading);
-        advance(scene, secs(5)).await;
+        fixture.engine.record_agent_clock(agent.id, reading);
+        advance(fixture, secs(5)).await;
     }
 }
 
 #[tokio::test]
 async fn the_connected_agent_has_all_monitors_throughout_a_rollout() {
     for old_stops_first in [false, true] {
-        let scene = Fixture::start().await;
-        let token = token(&scene).await;
-        let mut old = connect(&scene, token, 0).await;
-        add_monitors(&scene).await;
+        let fixture = Fixture::start().await;
+        let token = token(&fixture).await;
+        let mut old = connect(&fixture, token, 0).await;
+        add_monitors(&fixture).await;
         for n in 1..=4 {
             if old_stops_first {
-                disconnect(&scene, &old).await;
+                disconnect(&fixture, &old).await;
             }
-            let new = connect(&scene, token, n).await;
+            let new = connect(&fixture, token, n).await;
             assert_eq!(new.assigned, MONITORS);
-            disconnect(&scene, &old).await;
-            assert_eq!(assigned(&scene, &new).await, MONITORS);
+            disconnect(&fixture, &old).await;
+            assert_eq!(assigned(&fixture, &new).await, MONITORS);
             old = new;
         }
-        let scene = scene.crash_and_restart(secs(1)).await;
-        assert_eq!(connect(&scene, token, 4).await.assigned, MONITORS);
+        let fixture = fixture.crash_and_restart(secs(1)).await;
+        assert_eq!(connect(&fixture, token, 4).await.assigned, MONITORS);
     }
 }
 
 #[tokio::test]
 async fn the_last_agent_of_a_region_takes_over_all_monitors() {
-    let scene = Fixture::start().await;
-    let token = token(&scene).await;
+    let fixture = Fixture::start().await;
+    let token = token(&fixture).await;
     let mut agents = Vec::new();
     for n in 0..8 {
-        agents.push(connect(&scene, token, n).await);
+        agents.push(connect(&fixture, token, n).await);
     }
-    add_monitors(&scene).await;
+    add_monitors(&fixture).await;
     for agent in &agents[1..] {
-        disconnect(&scene, agent).await;
+        disconnect(&fixture, agent).await;
     }
-    assert_eq!(assigned(&scene, &agents[0]).await, MONITORS);
+    assert_eq!(assigned(&fixture, &agents[0]).await, MONITORS);
 }
 
 #[tokio::test]
 async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_stay_away() {
-    let scene = Fixture::start().await;
-    let token = token(&scene).await;
+    let fixture = Fixture::start().await;
+    let token = token(&fixture).await;
     let mut agents = Vec::new();
     for n in 0..8 {
-        agents.push(connect(&scene, token, n).await);
+        agents.push(connect(&fixture, token, n).await);
     }
-    add_monitors(&scene).await;
-    let before = assigned(&scene, &agents[0]).await;
-    let scene = scene.crash_and_restart(secs(1)).await;
-    let first = connect(&scene, token, 0).await;
+    add_monitors(&fixture).await;
+    let before = assigned(&fixture, &agents[0]).await;
+    let fixture = fixture.crash_and_restart(secs(1)).await;
+    let first = connect(&fixture, token, 0).await;
     assert_eq!(first.assigned, before);
-    advance(&scene, RECONNECT_GRACE).await;
-    assert_eq!(assigned(&scene, &first).await, MONITORS);
+    advance(&fixture, RECONNECT_GRACE).await;
+    assert_eq!(assigned(&fixture, &first).await, MONITORS);
 }
 
 #[tokio::test]
 async fn a_departed_agent_is_removed_after_a_day_if_its_region_has_another() {
-    let scene = Fixture::start().await;
-    let token = token(&scene).await;
-    let first = connect(&scene, token, 0).await;
-    add_monitors(&scene).await;
-    disconnect(&scene, &first).await;
-    advance(&scene, REMOVE_AFTER).await;
-    assert_eq!(names(&scene), ["pod-0"]);
+    let fixture = Fixture::start().await;
+    let token = token(&fixture).await;
+    let first = connect(&fixture, token, 0).await;
+    add_monitors(&fixture).await;
+    disconnect(&fixture, &first).await;
+    advance(&fixture, REMOVE_AFTER).await;
+    assert_eq!(names(&fixture), ["pod-0"]);
 
-    let second = connect(&scene, token, 1).await;
-    let _third = connect(&scene, token, 2).await;
-    disconnect(&scene, &second).await;
-    advance(&scene, REMOVE_AFTER - secs(1)).await;
-    assert_eq!(names(&scene), ["pod-1", "pod-2"]);
-    advance(&scene, secs(1)).await;
-    assert_eq!(names(&scene), ["pod-2"]);
+    let second = connect(&fixture, token, 1).await;
+    let _third = connect(&fixture, token, 2).await;
+    disconnect(&fixture, &second).await;
+    advance(&fixture, REMOVE_AFTER - secs(1)).await;
+    assert_eq!(names(&fixture), ["pod-1", "pod-2"]);
+    advance(&fixture, secs(1)).await;
+    assert_eq!(names(&fixture), ["pod-2"]);
 
-    let scene = scene.crash_and_restart(secs(1)).await;
-    assert_eq!(names(&scene), ["pod-2"]);
-    assert_eq!(connect(&scene, token, 0).await.assigned, MONITORS);
+    let fixture = fixture.crash_and_restart(secs(1)).await;
+    assert_eq!(names(&fixture), ["pod-2"]);
+    assert_eq!(connect(&fixture, token, 0).await.assigned, MONITORS);
 }
 
 #[tokio::test]
 async fn restarts_do_not_postpone_the_removal_of_an_agent_that_left_during_a_crash() {
-    let scene = Fixture::start().await;
-    let token = token(&scene).await;
-    connect(&scene, token, 0).await;
-    let scene = scene.crash_and_restart(secs(1)).await;
-    advance(&scene, REMOVE_AFTER / 2).await;
-    let scene = scene.crash_and_restart(secs(1)).await;
-    let _new = connect(&scene, token, 1).await;
-    advance(&scene, REMOVE_AFTER / 2).await;
-    assert_eq!(names(&scene), ["pod-1"]);
+    let fixture = Fixture::start().await;
+    let token = token(&fixture).await;
+    connect(&fixture, token, 0).await;
+    let fixture = fixture.crash_and_restart(secs(1)).await;
+    advance(&fixture, REMOVE_AFTER / 2).await;
+    let fixture = fixture.crash_and_restart(secs(1)).await;
+    let _new = connect(&fixture, token, 1).await;
+    advance(&fixture, REMOVE_AFTER / 2).await;
+    assert_eq!(names(&fixture), ["pod-1"]);
 }
 
 #[tokio::test]
 async fn a_revoked_agent_is_removed_only_if_its_token_is_revoked_too() {
-    let scene = Fixture::start().await;
-    let (old, new) = (token(&scene).await, token(&scene).await);
-    let _agents = (connect(&scene, old, 0).await, connect(&scene, new, 1).await);
-    scene.engine.revoke_agent(by(), "pod-0").await.unwrap();
-    advance(&scene, REMOVE_AFTER).await;
-    assert_eq!(names(&scene), ["pod-0", "pod-1"]);
+    let fixture = Fixture::start().await;
+    let (old, new) = (token(&fixture).await, token(&fixture).await);
+    let _agents = (
+        connect(&fixture, old, 0).await,
+        connect(&fixture, new, 1).await,
+    );
+    fixture.engine.revoke_agent(by(), "pod-0").await.unwrap();
+    advance(&fixture, REMOVE_AFTER).await;
+    assert_eq!(names(&fixture), ["pod-0", "pod-1"]);
     let old = old.to_string();
-    scene.engine.revoke_agent_token(by(), &old).await.unwrap();
-    advance(&scene, REMOVE_AFTER).await;
-    assert_eq!(names(&scene), ["pod-1"]);
+    fixture.engine.revoke_agent_token(by(), &old).await.unwrap();
+    advance(&fixture, REMOVE_AFTER).await;
+    assert_eq!(names(&fixture), ["pod-1"]);
 }
 
 #[tokio::test]
 async fn clock_skew_is_one_incident_across_reconnections_and_restarts() {
-    let scene = Fixture::start().await;
-    scene.channel("ops").await;
-    let token = token(&scene).await;
-    let agent = connect(&scene, token, 0).await;
-    report_clock(&scene, &agent, Reading::Skewed(-9_000)).await;
-    let reason = scene.only_incident().reason.clone();
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
+    let token = token(&fixture).await;
+    let agent = connect(&fixture, token, 0).await;
+    report_clock(&fixture, &agent, Reading::Skewed(-9_000)).await;
+    let reason = fixture.only_incident().reason.clone();
     assert_eq!(reason.code.as_str(), "clock_off");
     assert!(
         reason.text.contains("pod-0 in us-east is 9s behind"),
         "{reason}"
     );
 
-    disconnect(&scene, &agent).await;
-    let _agent = connect(&scene, token, 0).await;
-    advance(&scene, secs(120)).await;
-    let scene = scene.crash_and_restart(secs(600)).await;
-    tick(&scene).await;
-    let agent = connect(&scene, token, 0).await;
-    report_clock(&scene, &agent, Reading::Skewed(-9_000)).await;
-    assert_eq!(scene.notifications(), ["system.opened"]);
+    disconnect(&fixture, &agent).await;
+    let _agent = connect(&fixture, token, 0).await;
+    advance(&fixture, secs(120)).await;
+    let fixture = fixture.crash_and_restart(secs(600)).await;
+    tick(&fixture).await;
+    let agent = connect(&fixture, token, 0).await;
+    report_clock(&fixture, &agent, Reading::Skewed(-9_000)).await;
+    assert_eq!(fixture.notifications(), ["system.opened"]);
 
-    report_clock(&scene, &agent, Reading::InSync).await;
-    assert_eq!(scene.notifications(), ["system.opened", "system.resolved"]);
+    report_clock(&fixture, &agent, Reading::InSync).await;
+    assert_eq!(
+        fixture.notifications(),
+        ["system.opened", "system.resolved"]
+    );
 }
 
 #[tokio::test]
 async fn clock_skew_is_resolved_when_the_agent_is_gone() {
-    let scene = Fixture::start().await;
-    let agent = connect(&scene, token(&scene).await, 0).await;
-    report_clock(&scene, &agent, Reading::Skewed(9_000)).await;
-    disconnect(&scene, &agent).await;
-    assert!(scene.only_incident().is_open());
-    advance(&scene, secs(60)).await;
-    assert!(!scene.only_incident().is_open());
+    let fixture = Fixture::start().await;
+    let agent = connect(&fixture, token(&fixture).await, 0).await;
+    report_clock(&fixture, &agent, Reading::Skewed(9_000)).await;
+    disconnect(&fixture, &agent).await;
+    assert!(fixture.only_incident().is_open());
+    advance(&fixture, secs(60)).await;
+    assert!(!fixture.only_incident().is_open());
 }

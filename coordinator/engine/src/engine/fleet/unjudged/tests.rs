@@ -32,9 +32,9 @@ fn region(name: &str) -> Region {
 
 impl World {
     async fn start() -> Self {
-        let scene = Fixture::start().await;
-        scene.channel("ops").await;
-        let engine = &scene.engine;
+        let fixture = Fixture::start().await;
+        fixture.channel("ops").await;
+        let engine = &fixture.engine;
         for name in ["b", "c"] {
             engine.add_region(by(), region(name)).await.unwrap();
         }
@@ -52,10 +52,10 @@ impl World {
             };
             engine.create_monitor(by(), draft).await.unwrap();
         }
-        Self::connect(scene, token).await
+        Self::connect(fixture, token).await
     }
 
-    async fn connect(scene: Fixture, token: TokenId) -> Self {
+    async fn connect(fixture: Fixture, token: TokenId) -> Self {
         let arrival = Arrival {
             token,
             name: Name::parse("a-1").unwrap(),
@@ -69,9 +69,9 @@ impl World {
         };
         let agent = arrival.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
-        scene.engine.connect(arrival, sender).await.unwrap();
+        fixture.engine.connect(arrival, sender).await.unwrap();
         Self {
-            scene,
+            scene: fixture,
             token,
             agent,
             inbox,
@@ -125,7 +125,7 @@ impl World {
         all
     }
 
-    /// Their notifications, as the event and the monitors in the title.
+    /// The notifications of outage incidents, each as the event and the monitors in its title.
     fn notifications(&self) -> Vec<String> {
         let incidents = self.incidents();
         let rows = self.scene.rows().into_iter();

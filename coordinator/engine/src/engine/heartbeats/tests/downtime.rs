@@ -8,8 +8,8 @@ use vigilmon_common::incident::{Incident, Subject};
 use super::*;
 use crate::engine::testkit::{Fixture, by, every, secs};
 
-fn own_downtime(scene: &Fixture) -> Option<Arc<Incident>> {
-    let mut all = scene.engine.incidents(true);
+fn own_downtime(fixture: &Fixture) -> Option<Arc<Incident>> {
+    let mut all = fixture.engine.incidents(true);
     all.retain(|one| one.reason.code == ReasonCode::OwnDowntime);
     assert!(all.len() <= 1, "one at a time");
     all.pop()
@@ -24,18 +24,18 @@ fn affected(incident: &Incident) -> Vec<String> {
 
 #[tokio::test(start_paused = true)]
 async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
-    let scene = Fixture::start().await;
-    scene.channel("ops").await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.create("other", every(3600)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(20)).await;
-    let scene = scene.crash_and_restart(secs(300)).await;
-    scene.fire_deadline().await;
-    scene
-        .until("it is listed", || own_downtime(&scene).is_some())
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.create("other", every(3600)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(20)).await;
+    let fixture = fixture.crash_and_restart(secs(300)).await;
+    fixture.fire_deadline().await;
+    fixture
+        .until("it is listed", || own_downtime(&fixture).is_some())
         .await;
-    let incident = own_downtime(&scene).unwrap();
+    let incident = own_downtime(&fixture).unwrap();
     assert_eq!(affected(&incident), ["nightly"]);
     assert!(
         incident
@@ -45,157 +45,165 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
         "{}",
         incident.reason.text
     );
-    assert_eq!(scene.engine.incidents(true).len(), 1, "no alarm beside it");
-    assert_eq!(scene.notifications(), ["system.opened"]);
+    assert_eq!(
+        fixture.engine.incidents(true).len(),
+        1,
+        "no alarm beside it"
+    );
+    assert_eq!(fixture.notifications(), ["system.opened"]);
 
-    let scene = scene.restart(secs(1)).await;
-    assert_eq!(own_downtime(&scene).unwrap().id, incident.id);
-    scene.ping(job, Signal::Success).await;
-    scene.settle().await;
-    scene
-        .until("it is over", || own_downtime(&scene).is_none())
+    let fixture = fixture.restart(secs(1)).await;
+    assert_eq!(own_downtime(&fixture).unwrap().id, incident.id);
+    fixture.ping(job, Signal::Success).await;
+    fixture.settle().await;
+    fixture
+        .until("it is over", || own_downtime(&fixture).is_none())
         .await;
-    scene.pass(secs(62)).await;
-    let missed = scene.engine.incidents(true);
+    fixture.pass(secs(62)).await;
+    let missed = fixture.engine.incidents(true);
     assert_eq!(missed.len(), 1, "the next one counts again");
     assert_eq!(missed[0].reason.code, ReasonCode::HeartbeatMissed);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn later_heartbeats_are_listed_without_another_notification() {
-    let scene = Fixture::start().await;
-    scene.channel("ops").await;
-    let first = scene.create("first", every(60)).await;
-    let second = scene.create("second", every(90)).await;
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
+    let first = fixture.create("first", every(60)).await;
+    let second = fixture.create("second", every(90)).await;
     for job in [first, second] {
-        scene.ping(job, Signal::Success).await;
+        fixture.ping(job, Signal::Success).await;
     }
-    scene.pass(secs(30)).await;
-    // The downtime lies in the second half of both allowances, and ends before the second is due.
-    let scene = scene.crash_and_restart(secs(45)).await;
-    scene.fire_deadline().await;
-    scene
-        .until("the first is listed", || own_downtime(&scene).is_some())
+    fixture.pass(secs(30)).await;
+    // The downtime overlaps the second half of both heartbeats' periods, and ends before `second`
+    // is due.
+    let fixture = fixture.crash_and_restart(secs(45)).await;
+    fixture.fire_deadline().await;
+    fixture
+        .until("the first is listed", || own_downtime(&fixture).is_some())
         .await;
-    let incident = own_downtime(&scene).unwrap();
+    let incident = own_downtime(&fixture).unwrap();
     assert_eq!(affected(&incident), ["first"]);
-    scene.pass(secs(20)).await;
-    scene
+    fixture.pass(secs(20)).await;
+    fixture
         .until("the second joins", || {
-            own_downtime(&scene).is_some_and(|i| affected(&i).len() == 2)
+            own_downtime(&fixture).is_some_and(|i| affected(&i).len() == 2)
         })
         .await;
-    assert_eq!(own_downtime(&scene).unwrap().id, incident.id);
-    assert_eq!(scene.notifications(), ["system.opened"]);
-    let stored = scene.stores.state.load().await.unwrap();
+    assert_eq!(own_downtime(&fixture).unwrap().id, incident.id);
+    assert_eq!(fixture.notifications(), ["system.opened"]);
+    let stored = fixture.stores.state.load().await.unwrap();
     assert_eq!(
         affected(&stored.incidents[&incident.id]),
         ["first", "second"]
     );
 
-    scene
+    fixture
         .engine
         .pause_heartbeat(by(), "first", true)
         .await
         .unwrap();
-    scene
+    fixture
         .engine
         .remove_heartbeat(by(), "second", None)
         .await
         .unwrap();
-    scene.settle().await;
-    scene
-        .until("both left", || own_downtime(&scene).is_none())
+    fixture.settle().await;
+    fixture
+        .until("both left", || own_downtime(&fixture).is_none())
         .await;
-    assert_eq!(scene.notifications(), ["system.opened", "system.resolved"]);
-    scene.stop().await;
+    assert_eq!(
+        fixture.notifications(),
+        ["system.opened", "system.resolved"]
+    );
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_manually_resolved_incident_reopens_only_for_newly_affected_heartbeats() {
-    let scene = Fixture::start().await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(20)).await;
-    let scene = scene.crash_and_restart(secs(300)).await;
-    scene.fire_deadline().await;
-    scene
-        .until("it is listed", || own_downtime(&scene).is_some())
+    let fixture = Fixture::start().await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(20)).await;
+    let fixture = fixture.crash_and_restart(secs(300)).await;
+    fixture.fire_deadline().await;
+    fixture
+        .until("it is listed", || own_downtime(&fixture).is_some())
         .await;
-    let id = own_downtime(&scene).unwrap().id;
-    scene.pass(secs(1)).await;
-    scene.engine.resolve(by(), id, true).await.unwrap();
-    let scene = scene.restart(secs(1)).await;
-    assert!(scene.engine.answers().await);
-    assert!(own_downtime(&scene).is_none());
-    scene.stop().await;
+    let id = own_downtime(&fixture).unwrap().id;
+    fixture.pass(secs(1)).await;
+    fixture.engine.resolve(by(), id, true).await.unwrap();
+    let fixture = fixture.restart(secs(1)).await;
+    assert!(fixture.engine.answers().await);
+    assert!(own_downtime(&fixture).is_none());
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_short_restart_moves_the_deadline_by_its_length() {
-    let scene = Fixture::start().await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(50)).await;
-    let scene = scene.restart(secs(20)).await;
-    assert!(scene.engine.incidents(false).is_empty());
-    scene.pass(secs(10)).await;
-    assert!(scene.engine.incidents(false).is_empty());
-    scene.fire_deadline().await;
+    let fixture = Fixture::start().await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(50)).await;
+    let fixture = fixture.restart(secs(20)).await;
+    assert!(fixture.engine.incidents(false).is_empty());
+    fixture.pass(secs(10)).await;
+    assert!(fixture.engine.incidents(false).is_empty());
+    fixture.fire_deadline().await;
     assert_eq!(
-        scene.only_incident().reason.code,
+        fixture.only_incident().reason.code,
         ReasonCode::HeartbeatMissed
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_periods() {
-    let scene = Fixture::start().await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(10)).await;
-    scene.clock.step(600_000);
-    scene.settle().await;
-    // A clock that was set is a stall at first sight.
-    scene.pass(secs(8)).await;
-    scene
-        .until("it is listed", || own_downtime(&scene).is_some())
+    let fixture = Fixture::start().await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(10)).await;
+    fixture.clock.step(600_000);
+    fixture.settle().await;
+    // A clock step initially looks like a process stall.
+    fixture.pass(secs(8)).await;
+    fixture
+        .until("it is listed", || own_downtime(&fixture).is_some())
         .await;
-    assert_eq!(scene.engine.incidents(true).len(), 1);
-    scene.ping(job, Signal::Success).await;
-    scene.settle().await;
-    scene
-        .until("it is over", || own_downtime(&scene).is_none())
+    assert_eq!(fixture.engine.incidents(true).len(), 1);
+    fixture.ping(job, Signal::Success).await;
+    fixture.settle().await;
+    fixture
+        .until("it is over", || own_downtime(&fixture).is_none())
         .await;
 
-    scene.pass(secs(10)).await;
-    scene.clock.step(-3_600_000);
-    scene.pass(secs(50)).await;
-    assert!(scene.engine.incidents(true).is_empty());
-    scene.fire_deadline().await;
-    let open = scene.engine.incidents(true);
+    fixture.pass(secs(10)).await;
+    fixture.clock.step(-3_600_000);
+    fixture.pass(secs(50)).await;
+    assert!(fixture.engine.incidents(true).is_empty());
+    fixture.fire_deadline().await;
+    let open = fixture.engine.incidents(true);
     assert_eq!(open.len(), 1, "a period waits no longer for the clock");
     assert_eq!(open[0].reason.code, ReasonCode::HeartbeatMissed);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_notification_counts_all_listed_heartbeats() {
-    let scene = Fixture::start().await;
-    scene.channel("ops").await;
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
     for n in 0..1500 {
-        let job = scene.create(&format!("job-{n}"), every(60)).await;
-        scene.ping(job, Signal::Success).await;
+        let job = fixture.create(&format!("job-{n}"), every(60)).await;
+        fixture.ping(job, Signal::Success).await;
     }
-    scene.pass(secs(20)).await;
-    let scene = scene.crash_and_restart(secs(300)).await;
-    scene.fire_deadline().await;
-    scene
-        .until("all are listed", || own_downtime(&scene).is_some())
+    fixture.pass(secs(20)).await;
+    let fixture = fixture.crash_and_restart(secs(300)).await;
+    fixture.fire_deadline().await;
+    fixture
+        .until("all are listed", || own_downtime(&fixture).is_some())
         .await;
-    let rows = scene.rows();
+    let rows = fixture.rows();
     assert_eq!(rows.len(), 1);
     assert!(
         rows[0]
@@ -204,10 +212,10 @@ async fn one_notification_counts_all_listed_heartbeats() {
         "{}",
         rows[0].body
     );
-    assert_eq!(scene.engine.incidents(true).len(), 1);
+    assert_eq!(fixture.engine.incidents(true).len(), 1);
 
-    // The same again, and this time we are up.
-    let all: Vec<_> = scene
+    // Without coordinator downtime, each missed ping opens its own incident.
+    let all: Vec<_> = fixture
         .engine
         .heartbeat_statuses()
         .read()
@@ -215,9 +223,9 @@ async fn one_notification_counts_all_listed_heartbeats() {
         .copied()
         .collect();
     for job in all {
-        scene.ping(job, Signal::Success).await;
+        fixture.ping(job, Signal::Success).await;
     }
-    scene.pass(secs(62)).await;
-    assert_eq!(scene.engine.incidents(true).len(), 1500);
-    scene.stop().await;
+    fixture.pass(secs(62)).await;
+    assert_eq!(fixture.engine.incidents(true).len(), 1500);
+    fixture.stop().await;
 }

@@ -23,9 +23,9 @@ fn named(name: &str) -> HeartbeatDraft {
 
 #[tokio::test(start_paused = true)]
 async fn monitors_and_heartbeats_share_one_namespace() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let region = Region::parse("us-east").unwrap();
-    scene.engine.add_region(by(), region).await.unwrap();
+    fixture.engine.add_region(by(), region).await.unwrap();
     let monitor = |name: &str| MonitorDraft {
         name: Some(name.to_owned()),
         kind: Some(
@@ -38,52 +38,52 @@ async fn monitors_and_heartbeats_share_one_namespace() {
         ..MonitorDraft::default()
     };
     let api = monitor("api");
-    scene.engine.create_monitor(by(), api).await.unwrap();
-    scene.create("nightly", every(60)).await;
+    fixture.engine.create_monitor(by(), api).await.unwrap();
+    fixture.create("nightly", every(60)).await;
     let taken = |error: CommandError| match error {
         CommandError::Exists { object, .. } => object,
         other => panic!("{other}"),
     };
-    let refused = scene.try_create("api", every(60)).await.unwrap_err();
-    assert_eq!(refused.to_string(), "monitor `api` already exists");
-    assert_eq!(taken(refused), Object::Monitor);
-    let refused = scene.try_create("nightly", every(60)).await.unwrap_err();
-    assert_eq!(taken(refused), Object::Heartbeat);
+    let rejected = fixture.try_create("api", every(60)).await.unwrap_err();
+    assert_eq!(rejected.to_string(), "monitor `api` already exists");
+    assert_eq!(taken(rejected), Object::Monitor);
+    let rejected = fixture.try_create("nightly", every(60)).await.unwrap_err();
+    assert_eq!(taken(rejected), Object::Heartbeat);
     let nightly = monitor("nightly");
-    let refused = scene.engine.create_monitor(by(), nightly.clone()).await;
-    assert_eq!(taken(refused.unwrap_err()), Object::Heartbeat);
-    let refused = scene
+    let rejected = fixture.engine.create_monitor(by(), nightly.clone()).await;
+    assert_eq!(taken(rejected.unwrap_err()), Object::Heartbeat);
+    let rejected = fixture
         .engine
         .update_monitor(by(), "api", None, |_| Ok(nightly))
         .await;
-    assert_eq!(taken(refused.unwrap_err()), Object::Heartbeat);
-    let refused = scene
+    assert_eq!(taken(rejected.unwrap_err()), Object::Heartbeat);
+    let rejected = fixture
         .engine
         .update_heartbeat(by(), "nightly", None, |_| Ok(named("api")))
         .await;
-    assert_eq!(taken(refused.unwrap_err()), Object::Monitor);
-    scene.stop().await;
+    assert_eq!(taken(rejected.unwrap_err()), Object::Monitor);
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_rename_keeps_everything_but_the_name() {
-    let scene = Fixture::start().await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(30)).await;
-    let first = scene
+    let fixture = Fixture::start().await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(30)).await;
+    let first = fixture
         .engine
         .update_heartbeat(by(), "nightly", Some(1), |_| Ok(named("weekly")))
         .await;
     assert_eq!(first.unwrap().version, 2);
-    assert!(scene.engine.heartbeat("nightly").is_err());
-    let stale = scene
+    assert!(fixture.engine.heartbeat("nightly").is_err());
+    let stale = fixture
         .engine
         .update_heartbeat(by(), "weekly", Some(1), |_| Ok(named("x")))
         .await;
     assert!(matches!(stale.unwrap_err(), CommandError::Conflict { .. }));
-    scene.pass(secs(32)).await;
-    let Subject::Monitor(facts) = &scene.only_incident().subject else {
+    fixture.pass(secs(32)).await;
+    let Subject::Monitor(facts) = &fixture.only_incident().subject else {
         panic!("of a heartbeat")
     };
     assert_eq!(
@@ -91,43 +91,43 @@ async fn a_rename_keeps_everything_but_the_name() {
         ("weekly", "heartbeat")
     );
     assert_eq!(facts.id, job);
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn pausing_resolves_the_incident_and_resuming_restarts_the_deadline() {
-    let scene = Fixture::start().await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(62)).await;
-    assert!(scene.only_incident().is_open());
-    scene
+    let fixture = Fixture::start().await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(62)).await;
+    assert!(fixture.only_incident().is_open());
+    fixture
         .engine
         .pause_heartbeat(by(), "nightly", true)
         .await
         .unwrap();
-    scene.settle().await;
-    assert_eq!(scene.only_incident().resolution, Some(Resolution::Paused));
-    scene.pass(secs(120)).await;
-    assert_eq!(scene.status(job).await, HeartbeatStatus::Paused);
-    scene.ping(job, Signal::Success).await;
+    fixture.settle().await;
+    assert_eq!(fixture.only_incident().resolution, Some(Resolution::Paused));
+    fixture.pass(secs(120)).await;
+    assert_eq!(fixture.status(job).await, HeartbeatStatus::Paused);
+    fixture.ping(job, Signal::Success).await;
     assert_eq!(
-        scene.status(job).await,
+        fixture.status(job).await,
         HeartbeatStatus::Paused,
         "only recorded"
     );
-    let scene = scene.restart(secs(1)).await;
-    assert_eq!(scene.status(job).await, HeartbeatStatus::Paused);
-    scene
+    let fixture = fixture.restart(secs(1)).await;
+    assert_eq!(fixture.status(job).await, HeartbeatStatus::Paused);
+    fixture
         .engine
         .pause_heartbeat(by(), "nightly", false)
         .await
         .unwrap();
-    scene.pass(secs(60)).await;
-    assert!(scene.engine.incidents(true).is_empty());
-    scene.fire_deadline().await;
-    assert_eq!(scene.engine.incidents(true).len(), 1);
-    let audit = scene
+    fixture.pass(secs(60)).await;
+    assert!(fixture.engine.incidents(true).is_empty());
+    fixture.fire_deadline().await;
+    assert_eq!(fixture.engine.incidents(true).len(), 1);
+    let audit = fixture
         .stores
         .audit(
             (vigilmon_common::time::Time::FAR_FUTURE, PendingId::START),
@@ -139,162 +139,174 @@ async fn pausing_resolves_the_incident_and_resuming_restarts_the_deadline() {
         actions,
         ["heartbeat.resume", "heartbeat.pause", "heartbeat.create"]
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_incident_can_be_acknowledged_but_resolving_it_requires_force() {
-    let scene = Fixture::start().await;
-    scene.channel("ops").await;
-    let job = scene.create("nightly", every(60)).await;
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(62)).await;
-    let id = scene.only_incident().id;
-    let taken = scene
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
+    let job = fixture.create("nightly", every(60)).await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(62)).await;
+    let id = fixture.only_incident().id;
+    let acknowledged = fixture
         .engine
         .acknowledge(by(), id, "looking".to_owned())
         .await;
-    assert_eq!(taken.unwrap().acknowledged_by.as_deref(), Some("tester"));
-    scene
+    assert_eq!(
+        acknowledged.unwrap().acknowledged_by.as_deref(),
+        Some("tester")
+    );
+    fixture
         .engine
         .comment(by(), id, "the disk".to_owned())
         .await
         .unwrap();
-    let refused = scene.engine.resolve(by(), id, false).await.unwrap_err();
+    let rejected = fixture.engine.resolve(by(), id, false).await.unwrap_err();
     assert!(
-        refused.to_string().contains("`nightly` cannot be resolved"),
-        "{refused}"
+        rejected
+            .to_string()
+            .contains("`nightly` cannot be resolved"),
+        "{rejected}"
     );
-    let closed = scene.engine.resolve(by(), id, true).await.unwrap();
+    let closed = fixture.engine.resolve(by(), id, true).await.unwrap();
     assert_eq!(closed.resolution, Some(Resolution::Forced));
-    scene.pass(secs(300)).await;
+    fixture.pass(secs(300)).await;
     assert_eq!(
-        scene.engine.incidents(true).len(),
+        fixture.engine.incidents(true).len(),
         0,
         "its silence is known"
     );
-    scene.ping(job, Signal::Success).await;
-    scene.pass(secs(62)).await;
-    assert_eq!(scene.engine.incidents(true).len(), 1);
-    scene.stop().await;
+    fixture.ping(job, Signal::Success).await;
+    fixture.pass(secs(62)).await;
+    assert_eq!(fixture.engine.incidents(true).len(), 1);
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation() {
-    let scene = Fixture::start().await;
-    let id = scene.create("nightly", every(60)).await;
+    let fixture = Fixture::start().await;
+    let id = fixture.create("nightly", every(60)).await;
     let target = Some(PingTarget {
         id,
         post_only: false,
     });
     let rotate = async |text: &str, overlap| {
         let token = token_of(text);
-        scene
+        fixture
             .engine
             .rotate_ping_token(by(), "nightly", token, overlap)
             .await
     };
-    let found = |text: &str| scene.engine.find_ping(text) == target;
+    let found = |text: &str| fixture.engine.find_ping(text) == target;
     assert!(found("nightly"));
     rotate("second", Some(secs(10))).await.unwrap();
     assert!(found("nightly") && found("second"));
-    let refused = rotate("third", None).await.unwrap_err();
-    let CommandError::Refused { message, hint } = refused else {
-        panic!("{refused}");
+    let rejected = rotate("third", None).await.unwrap_err();
+    let CommandError::Refused { message, hint } = rejected else {
+        panic!("{rejected}");
     };
     assert!(message.contains("is still valid until 20"), "{message}");
     assert!(hint.contains("--overlap 0s"), "{hint}");
     assert!(found("nightly") && found("second") && !found("third"));
-    scene.pass(secs(10)).await;
+    fixture.pass(secs(10)).await;
     assert!(!found("nightly"));
     rotate("third", None).await.unwrap();
     assert!(found("second") && found("third"));
     rotate("fifth", Some(Duration::ZERO)).await.unwrap();
     assert!(!found("second") && !found("third"), "both end at once");
-    let stored = scene.engine.heartbeat("nightly").unwrap();
+    let stored = fixture.engine.heartbeat("nightly").unwrap();
     assert_eq!(stored.tokens.len(), 1);
     let long = rotate("sixth", Some(OVERLAP_MAX + secs(1))).await;
     assert!(matches!(long.unwrap_err(), CommandError::Invalid(_)));
-    let scene = scene.restart(secs(1)).await;
-    assert_eq!(scene.engine.find_ping("fifth"), target);
-    scene.stop().await;
+    let fixture = fixture.restart(secs(1)).await;
+    assert_eq!(fixture.engine.find_ping("fifth"), target);
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_requests_for_the_first_ping_key_get_the_same_key() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let ask = |text: &str| {
         let key = PingKeyRecord {
             digest: token::digest(text),
             sealed: text.as_bytes().to_vec(),
             project: Default::default(),
         };
-        scene.engine.first_ping_key(by(), key)
+        fixture.engine.first_ping_key(by(), key)
     };
     let (one, other) = tokio::join!(ask("pk_1"), ask("pk_2"));
     let kept = one.unwrap();
     assert_eq!(other.unwrap(), kept);
-    assert_eq!(scene.engine.ping_key(), Some(kept));
-    scene.stop().await;
+    assert_eq!(fixture.engine.ping_key(), Some(kept));
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn slug_pings_create_a_limited_number_of_heartbeats() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let (label, value) = CREATED_BY;
     let create = async |by: Actor, n: usize| {
         let mut draft = every(60);
         draft.name = Some(format!("job-{n}"));
         draft.labels = Some([(label.to_owned(), value.to_owned())].into());
         let token = token_of(&format!("token-{n}"));
-        scene.engine.create_heartbeat(by, draft, token).await
+        fixture.engine.create_heartbeat(by, draft, token).await
     };
     for n in 0..CREATED_BY_SLUG_MAX {
         create(Actor::slug_ping(), n).await.unwrap();
     }
-    let refused = create(Actor::slug_ping(), 500).await.unwrap_err();
-    assert!(matches!(refused, CommandError::Refused { .. }), "{refused}");
+    let rejected = create(Actor::slug_ping(), 500).await.unwrap_err();
+    assert!(
+        matches!(rejected, CommandError::Refused { .. }),
+        "{rejected}"
+    );
     create(by(), 500).await.unwrap();
     for name in ["job-0", "job-1"] {
-        scene
+        fixture
             .engine
             .remove_heartbeat(by(), name, None)
             .await
             .unwrap();
     }
     create(Actor::slug_ping(), 501).await.unwrap();
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn routes_and_notify_apply_to_heartbeats_and_prevent_channel_removal() {
-    let scene = Fixture::start().await;
-    let ops = scene.channel("ops").await;
-    scene.channel("dev").await;
-    let own = scene.channel("own").await;
+    let fixture = Fixture::start().await;
+    let ops = fixture.channel("ops").await;
+    fixture.channel("dev").await;
+    let own = fixture.channel("own").await;
     let mut draft = every(60);
     draft.notify = Some(vec!["own".to_owned()]);
-    let job = scene.create("nightly", draft).await;
-    let other = scene.create("other", every(60)).await;
+    let job = fixture.create("nightly", draft).await;
+    let other = fixture.create("other", every(60)).await;
     let route = RouteDraft {
         name: "jobs".to_owned(),
         monitors: vec!["nightly".to_owned()],
         to: vec!["ops".to_owned()],
         ..RouteDraft::default()
     };
-    scene.engine.save_route(by(), route, None).await.unwrap();
-    let refused = scene.engine.remove_channel(by(), "own").await.unwrap_err();
+    fixture.engine.save_route(by(), route, None).await.unwrap();
+    let rejected = fixture
+        .engine
+        .remove_channel(by(), "own")
+        .await
+        .unwrap_err();
     assert!(
-        refused.to_string().contains("heartbeat `nightly`"),
-        "{refused}"
+        rejected.to_string().contains("heartbeat `nightly`"),
+        "{rejected}"
     );
-    scene.ping(other, Signal::Fail).await;
-    assert!(scene.rows().is_empty(), "the only route takes another");
-    scene.ping(job, Signal::Fail).await;
-    let mut to: Vec<_> = scene.rows().iter().map(|row| row.channel).collect();
+    fixture.ping(other, Signal::Fail).await;
+    assert!(fixture.rows().is_empty(), "the only route takes another");
+    fixture.ping(job, Signal::Fail).await;
+    let mut to: Vec<_> = fixture.rows().iter().map(|row| row.channel).collect();
     to.sort();
     let mut expected = [ops.id, own.id];
     expected.sort();
     assert_eq!(to, expected);
-    scene.stop().await;
+    fixture.stop().await;
 }

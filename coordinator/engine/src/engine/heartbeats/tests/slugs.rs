@@ -17,43 +17,51 @@ fn named(name: &str) -> HeartbeatDraft {
 
 #[tokio::test(start_paused = true)]
 async fn slugs_require_the_ping_key_and_resolve_to_one_heartbeat() {
-    let scene = Fixture::start().await;
-    let find = |key: &str, slug: &str| scene.engine.find_slug(key, slug);
+    let fixture = Fixture::start().await;
+    let find = |key: &str, slug: &str| fixture.engine.find_slug(key, slug);
     assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
     let key = |text: &str| PingKeyRecord {
         digest: token::digest(text),
         sealed: text.as_bytes().to_vec(),
         project: Default::default(),
     };
-    scene.engine.set_ping_key(by(), key("pk_1")).await.unwrap();
-    let id = scene.create("Nightly job", every(60)).await;
+    fixture
+        .engine
+        .set_ping_key(by(), key("pk_1"))
+        .await
+        .unwrap();
+    let id = fixture.create("Nightly job", every(60)).await;
     assert_eq!(find("pk_1", "nightly-job").unwrap().id, id);
     assert_eq!(find("pk_1", "weekly"), Err(SlugRefusal::Unknown));
-    scene.engine.set_ping_key(by(), key("pk_2")).await.unwrap();
+    fixture
+        .engine
+        .set_ping_key(by(), key("pk_2"))
+        .await
+        .unwrap();
     assert_eq!(find("pk_1", "nightly-job"), Err(SlugRefusal::UnknownKey));
-    let scene = scene.restart(secs(1)).await;
-    assert_eq!(scene.engine.ping_key(), Some(key("pk_2")));
-    scene.stop().await;
+    let fixture = fixture.restart(secs(1)).await;
+    assert_eq!(fixture.engine.ping_key(), Some(key("pk_2")));
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_heartbeat_takes_the_slug_of_another() {
-    let scene = Fixture::start().await;
-    let rename = async |scene: &Fixture, from: &str, to: &str| {
+    let fixture = Fixture::start().await;
+    let rename = async |fixture: &Fixture, from: &str, to: &str| {
         let draft = named(to);
-        let saved = scene
+        let saved = fixture
             .engine
             .update_heartbeat(by(), from, None, |_| Ok(draft));
         saved.await.map(|saved| saved.spec.name.to_string())
     };
-    scene.create("db backup", every(60)).await;
-    scene.create("web", every(60)).await;
+    fixture.create("db backup", every(60)).await;
+    fixture.create("web", every(60)).await;
     let draft = HeartbeatDraft {
         severity: Some("foo".to_owned()),
         ..named("DB.backup")
     };
     let token = token_of("another");
-    let added = scene.engine.create_heartbeat(by(), draft, token).await;
+    let added = fixture.engine.create_heartbeat(by(), draft, token).await;
     assert_eq!(
         added.unwrap_err().to_string().lines().collect::<Vec<_>>(),
         [
@@ -63,47 +71,47 @@ async fn no_heartbeat_takes_the_slug_of_another() {
         ],
         "beside all else that is wrong"
     );
-    let edited = rename(&scene, "web", "db_backup").await.unwrap_err();
+    let edited = rename(&fixture, "web", "db_backup").await.unwrap_err();
     assert!(
         edited.to_string().contains("heartbeat `db backup`"),
         "{edited}"
     );
-    let same = rename(&scene, "web", "db backup").await.unwrap_err();
+    let same = rename(&fixture, "web", "db backup").await.unwrap_err();
     assert!(matches!(same, CommandError::Exists { .. }), "{same}");
     assert_eq!(
-        rename(&scene, "db backup", "db.backup").await.unwrap(),
+        rename(&fixture, "db backup", "db.backup").await.unwrap(),
         "db.backup",
         "its own slug"
     );
-    rename(&scene, "db.backup", "db dump").await.unwrap();
+    rename(&fixture, "db.backup", "db dump").await.unwrap();
     assert_eq!(
-        rename(&scene, "web", "db.backup").await.unwrap(),
+        rename(&fixture, "web", "db.backup").await.unwrap(),
         "db.backup",
         "it is free again"
     );
-    scene.stop().await;
+    fixture.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
-    let scene = Fixture::start().await;
+    let fixture = Fixture::start().await;
     let key = PingKeyRecord {
         digest: token::digest("pk_1"),
         sealed: Vec::new(),
         project: Default::default(),
     };
-    scene.engine.set_ping_key(by(), key).await.unwrap();
-    let first = scene.create("db backup", every(60)).await;
-    let other = scene.create("other", every(60)).await;
-    let mut stored = (*scene.engine.heartbeat("other").unwrap()).clone();
+    fixture.engine.set_ping_key(by(), key).await.unwrap();
+    let first = fixture.create("db backup", every(60)).await;
+    let other = fixture.create("other", every(60)).await;
+    let mut stored = (*fixture.engine.heartbeat("other").unwrap()).clone();
     stored.spec.name = Name::parse("db.backup").unwrap();
     let before = vec![Change::PutHeartbeat(Box::new(stored))];
-    scene.stores.state.commit(before).await.unwrap();
-    let scene = scene.restart(secs(1)).await;
-    let find = || scene.engine.find_slug("pk_1", "db-backup");
+    fixture.stores.state.commit(before).await.unwrap();
+    let fixture = fixture.restart(secs(1)).await;
+    let find = || fixture.engine.find_slug("pk_1", "db-backup");
     assert_eq!(find(), Err(SlugRefusal::Ambiguous));
     let update = async |draft: HeartbeatDraft| {
-        let saved = scene
+        let saved = fixture
             .engine
             .update_heartbeat(by(), "db.backup", None, |_| Ok(draft));
         saved.await.unwrap()
@@ -117,5 +125,5 @@ async fn existing_duplicate_slugs_remain_until_one_is_renamed() {
     let renamed = update(named("db dump"));
     assert_eq!(renamed.await.id, other);
     assert_eq!(find().unwrap().id, first);
-    scene.stop().await;
+    fixture.stop().await;
 }

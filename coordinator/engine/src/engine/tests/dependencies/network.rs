@@ -47,7 +47,7 @@ pub(super) enum Mutant {
 pub(super) struct Network {
     pub(super) mutant: Option<Mutant>,
     pub(super) delivered: Vec<Delivered>,
-    /// How many of them [`Self::sent`] has returned.
+    /// The number of entries of `delivered` that [`Self::sent`] has returned.
     reported: usize,
     held: BTreeSet<u64>,
     failed_last_slot: BTreeMap<MonitorId, bool>,
@@ -154,7 +154,7 @@ impl Network {
         self.next_slot.remove(&id);
     }
 
-    /// Handles everything that is due now, and then in each of so many seconds.
+    /// Handles everything that is due, now and in each of the next `seconds` seconds.
     pub(super) async fn pass(&mut self, seconds: u64) {
         self.settle().await;
         for _ in 0..seconds {

@@ -71,18 +71,18 @@ async fn a_rejection_is_quoted_in_one_line_without_the_url() {
         answer(404, &echo),
         answer(400, &"x".repeat(100_000)),
     ]);
-    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "HTTP 400: invalid_blocks");
-    assert_eq!(refused.kind, FailureKind::Rejected);
-    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
-    assert!(refused.text.starts_with("HTTP 404: no_service at "));
-    assert!(!refused.text.contains("hidden") && !refused.text.contains("second"));
-    assert_eq!(refused.kind, FailureKind::Transient);
-    let refused = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
-    assert!(refused.text.chars().count() < 200, "{}", refused.text);
+    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    assert_eq!(rejection.text, "HTTP 400: invalid_blocks");
+    assert_eq!(rejection.kind, FailureKind::Rejected);
+    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    assert!(rejection.text.starts_with("HTTP 404: no_service at "));
+    assert!(!rejection.text.contains("hidden") && !rejection.text.contains("second"));
+    assert_eq!(rejection.kind, FailureKind::Transient);
+    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    assert!(rejection.text.chars().count() < 200, "{}", rejection.text);
 }
 
-/// A webhook's URL at a version of Discord's API.
+/// A webhook URL for the given Discord API version.
 fn webhook(receiver: &Receiver, version: &str) -> String {
     format!("http://{}/api/{version}webhooks/1/hidden", receiver.address)
 }
@@ -108,15 +108,15 @@ async fn a_discord_error_provides_the_reason_and_retry_delay() {
         answer(429, "{\"retry_after\":-1e300}"),
         answer(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
     ]);
-    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "HTTP 429: You are being rate limited.");
-    assert_eq!(refused.retry_after, Some(Duration::from_millis(1250)));
-    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.retry_after, Some(Duration::from_secs(3)));
-    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.retry_after, None);
-    let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-    assert_eq!(refused.text, "HTTP 404: Unknown Webhook (code 10015)");
+    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    assert_eq!(rejection.text, "HTTP 429: You are being rate limited.");
+    assert_eq!(rejection.retry_after, Some(Duration::from_millis(1250)));
+    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    assert_eq!(rejection.retry_after, Some(Duration::from_secs(3)));
+    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    assert_eq!(rejection.retry_after, None);
+    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    assert_eq!(rejection.text, "HTTP 404: Unknown Webhook (code 10015)");
 }
 
 #[tokio::test]
@@ -128,12 +128,12 @@ async fn unversioned_discord_retry_delays_are_in_milliseconds() {
         headers: vec![("retry-after", "1300".to_owned())],
         ..answer(429, limit)
     }]);
-    let refused = failure(
+    let rejection = failure(
         poster()
             .send(&DISCORD, &at(&webhook(&receiver, "")), &outgoing(), now())
             .await,
     );
-    assert_eq!(refused.retry_after, Some(Duration::from_millis(1300)));
+    assert_eq!(rejection.retry_after, Some(Duration::from_millis(1300)));
 }
 
 #[tokio::test]
@@ -154,8 +154,8 @@ async fn a_deleted_discord_webhook_disables_its_channel() {
         (404, "{\"message\":\"404: Not Found\",\"code\":0}", false),
     ] {
         receiver.plan([answer(status, body)]);
-        let refused = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
-        assert_eq!(refused.kind == FailureKind::Gone, gone, "{body}");
+        let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+        assert_eq!(rejection.kind == FailureKind::Gone, gone, "{body}");
     }
 }
 

@@ -62,16 +62,16 @@ async fn accept_connect(listener: &TcpListener, status: u16) -> (TcpStream, Stri
 #[tokio::test]
 async fn the_tunnel_leads_to_the_checked_address_and_tls_verifies_the_hostname() {
     let (mut poster, listener) = poster(AddressPolicy::local(), false).await;
-    let own = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
+    let self_signed = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+    let key = PrivateKeyDer::Pkcs8(self_signed.signing_key.serialize_der().into());
     let server = rustls::ServerConfig::builder().with_no_client_auth();
     let acceptor = TlsAcceptor::from(Arc::new(
         server
-            .with_single_cert(vec![own.cert.der().clone()], key)
+            .with_single_cert(vec![self_signed.cert.der().clone()], key)
             .unwrap(),
     ));
     let mut roots = rustls::RootCertStore::empty();
-    roots.add(own.cert.der().clone()).unwrap();
+    roots.add(self_signed.cert.der().clone()).unwrap();
     poster.tls = Arc::new(
         rustls::ClientConfig::builder()
             .with_root_certificates(roots)
